@@ -1,4 +1,4 @@
-//! A queue for the writes and outputs that wait for a disk.
+//! A queue for large values that wait briefly, such as the writes and outputs that wait for a disk.
 //!
 //! The compiler assembles a value for a `VecDeque` on the stack, and the processor stalls when it
 //! then copies bytes that it has just written in pieces. This queue creates each value in its slot.

@@ -118,10 +118,15 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
-        match &mut self.tree {
-            Some(tree) => Entries::Tree(tree.iter_mut()),
-            None => Entries::List(self.list.iter_mut().map(|(key, value)| (&*key, value))),
+    /// Unlike an iterator, this tests the kind of the map only once.
+    #[inline]
+    pub(crate) fn for_each_mut(&mut self, mut visit: impl FnMut(&K, &mut V)) {
+        if let Some(tree) = &mut self.tree {
+            return visit_tree(tree, &mut visit);
+        }
+
+        for (key, value) in &mut self.list {
+            visit(key, value);
         }
     }
 
@@ -183,6 +188,13 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 }
 
+#[cold]
+fn visit_tree<K, V>(tree: &mut BTreeMap<K, V>, visit: &mut dyn FnMut(&K, &mut V)) {
+    for (key, value) in tree {
+        visit(key, value);
+    }
+}
+
 #[derive(Clone)]
 enum Entries<L, T> {
     List(L),
@@ -226,9 +238,7 @@ mod tests {
         assert!(map.tree.is_some());
 
         map.retain(|key, _| key % 2 == 0);
-        for (key, value) in map.iter_mut() {
-            *value = key + 1;
-        }
+        map.for_each_mut(|key, value| *value = key + 1);
 
         assert!(map.keys().copied().eq((0..count).step_by(2)));
         assert!(map.values().copied().eq((1..count).step_by(2)));

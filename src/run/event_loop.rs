@@ -157,6 +157,9 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
     limits: &mut RunLimitChecker,
     [end, hard_end]: [SimTime; 2],
 ) -> Option<RunEnd> {
+    // The compiler then knows the range, and omits the same limit in each access to the queue.
+    let [end, hard_end] = [end.min(LAST_TIME), hard_end.min(LAST_TIME)];
+
     loop {
         if limits.is_check_due(
             world.counters().events,

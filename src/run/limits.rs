@@ -1,6 +1,6 @@
 //! Ends runs that exceed a limit, such as the number of events or the size of messages.
 
-use crate::base::{Address, SimTime, pluralize};
+use crate::base::{Address, SimTime, cold_path, pluralize};
 use crate::engine::EventQueue;
 use crate::history::{Event, Value};
 use crate::scenario::Limits;
@@ -54,12 +54,23 @@ impl RunLimitChecker {
     /// work to do.
     #[inline]
     pub(super) fn is_check_due(&self, events: u64, pending: usize, sent_bytes: u64) -> bool {
-        self.are_counts_due(events, pending) || self.is_measurement_due(sent_bytes)
+        if self.are_counts_due(events, pending) {
+            cold_path();
+            return true;
+        }
+
+        self.is_measurement_due(sent_bytes)
     }
 
     #[inline]
     fn are_counts_due(&self, events: u64, pending: usize) -> bool {
-        pending as u64 > self.max_pending || events >= self.next_check
+        // As one expression, the comparisons take more instructions than two branches.
+        if pending as u64 > self.max_pending {
+            cold_path();
+            return true;
+        }
+
+        events >= self.next_check
     }
 
     #[inline]

@@ -10,6 +10,7 @@ use std::fmt;
 
 use super::messages::JoinedKinds;
 use super::{DEFAULT_PAYLOAD_SIZE, Payload};
+use crate::base::Fifo;
 use loss_detector::LossDetector;
 
 /// One end of a connection with one peer. It sends messages of the type `Out`, and receives
@@ -71,7 +72,7 @@ pub struct Connection<Out, In = Out> {
     /// The number of messages that have arrived without a gap.
     received: u64,
     /// Received messages that `next_message` has not returned yet.
-    inbox: VecDeque<In>,
+    inbox: Fifo<In>,
     /// Messages after a gap, sorted by their numbers, all of which exceed `received + 1`.
     early: VecDeque<(u64, In)>,
     owes_acknowledgement: bool,
@@ -136,7 +137,7 @@ impl<Out: Clone, In> Connection<Out, In> {
             resends: 0,
             max_resends: DEFAULT_MAX_RESENDS,
             received: 0,
-            inbox: VecDeque::new(),
+            inbox: Fifo::default(),
             early: VecDeque::new(),
             owes_acknowledgement: false,
             losses: LossDetector::default(),

@@ -4,12 +4,10 @@
 //! later epoch looks the request up in its log. If the request has not committed, the client sends
 //! it again with the new epoch.
 
-use std::collections::BTreeMap;
-
 use super::ids::{Epoch, Site};
 use super::layout::Layout;
 use super::message::{Request, Response};
-use crate::base::NodeId;
+use crate::base::{NodeId, SortedMap};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
 use crate::protocols::client_routing::{RequestRouter, RoutingContext};
 use crate::workload::{Transaction, TransactionClient, TransactionReply, TransactionService};
@@ -58,7 +56,7 @@ struct Router {
     /// The highest known epoch of each coordinator.
     epochs: Vec<Epoch>,
     /// The latest request of each lane.
-    requests: BTreeMap<u32, RoutedRequest>,
+    requests: SortedMap<u32, RoutedRequest>,
 }
 
 #[derive(Debug)]
@@ -80,7 +78,7 @@ impl CommitClient {
             layout,
             coordinator: index % layout.coordinators,
             epochs: vec![1; layout.coordinators as usize],
-            requests: BTreeMap::new(),
+            requests: SortedMap::default(),
         };
         CommitClient { client, router }
     }
@@ -154,7 +152,7 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for CommitCli
         let layout = &self.router.layout;
         let member = NodeId(node.0 % layout.replicas);
 
-        for (&lane, routed) in &self.router.requests {
+        for (&lane, routed) in self.router.requests.iter() {
             if layout.find_site(node) == Site::Coordinator(routed.coordinator) {
                 self.client.stop_waiting_for_node(lane, member, ctx);
             }

@@ -367,19 +367,20 @@ impl Coordinator {
         };
 
         self.clock = self.clock.max(undecided.commit_at);
-        let reply = TransactionReply::Committed(undecided.results.clone());
+        let logged_results = (!prepared.is_empty()).then(|| Arc::from(&undecided.results[..]));
+        let reply = TransactionReply::Committed(undecided.results);
         let answers_early = server.config.has_bug(Bug::AnswersBeforeLogging);
         if answers_early {
             self.answer_client(request, reply.clone(), server);
         }
 
         // If all participants have voted read-only, the outcome changes nothing.
-        if !prepared.is_empty() {
+        if let Some(results) = logged_results {
             let record = Record::Commit {
                 txn,
                 participants: awaited.clone(),
                 request,
-                results: undecided.results.into(),
+                results,
             };
             if server.config.has_bug(Bug::CommitsBeforeLogging) {
                 server.write(record);

@@ -290,11 +290,11 @@ impl Node {
         while let Some(output) = server.take_output(durable) {
             match output {
                 Output::Send(to, message, origin) => {
-                    ctx.resume_cause(origin.cause, origin.wait);
+                    origin.resume(ctx);
                     ctx.send(to, NodeMessage::Site(message));
                 }
                 Output::Reply(id, response, origin) => {
-                    ctx.resume_cause(origin.cause, origin.wait);
+                    origin.resume(ctx);
                     ctx.reply(id.client, id.request, response);
                 }
                 Output::Event(event) => ctx.observe(Observation::Site(event)),

@@ -39,6 +39,8 @@ pub(super) struct Participant {
     queue: Vec<TxnId>,
     /// The locks of the executed and the prepared branches.
     locks: LockTable,
+    /// True if a branch has arrived or has released its locks since the last `grant_locks`.
+    may_grant_locks: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -83,6 +85,7 @@ impl Participant {
             unvoted: SortedMap::default(),
             queue: Vec::new(),
             locks,
+            may_grant_locks: false,
         }
     }
 
@@ -222,6 +225,7 @@ impl Participant {
 
         self.unvoted.insert(txn, branch);
         self.queue.push(txn);
+        self.may_grant_locks = true;
 
         let timeout = match server.config.deadlocks {
             DeadlockHandling::Order => server.config.transaction_timeout,
@@ -233,7 +237,8 @@ impl Participant {
     /// Executes each waiting branch that conflicts with no lock and with no earlier branch in the
     /// queue. Without the second rule, readers could starve a writer.
     fn grant_locks(&mut self, server: &mut Server) {
-        let Some(&last) = self.queue.last() else {
+        let has_changed = std::mem::take(&mut self.may_grant_locks);
+        let Some(&last) = self.queue.last().filter(|_| has_changed) else {
             return;
         };
 
@@ -254,6 +259,11 @@ impl Participant {
         });
 
         self.queue = queue;
+    }
+
+    fn release_locks(&mut self, txn: TxnId, locks: &LockSet) {
+        self.locks.release(txn, locks);
+        self.may_grant_locks = true;
     }
 
     fn must_wait(&self, branch: &Branch, server: &Server) -> bool {
@@ -315,7 +325,7 @@ impl Participant {
         );
 
         let branch = self.take_unvoted(txn, server);
-        self.locks.release(txn, &branch.locks);
+        self.release_locks(txn, &branch.locks);
 
         let branch = branch.id;
         let decision = Decision::Abort;
@@ -369,7 +379,7 @@ impl Participant {
         let steps = branch.steps.iter().copied().zip(branch.results);
         let writes: Vec<_> = steps.filter(|(step, _)| !step.is_read()).collect();
         if writes.is_empty() && server.config.read_only_votes {
-            self.locks.release(txn, &branch.locks);
+            self.release_locks(txn, &branch.locks);
             return vote_read_only(txn, id, server);
         }
 
@@ -418,7 +428,7 @@ impl Participant {
 
         self.clock = self.clock.max(prepared.commit_at);
         if server.config.has_bug(Bug::UnlocksAtVote) {
-            self.locks.release(txn, &prepared.locks);
+            self.release_locks(txn, &prepared.locks);
         }
 
         let record = Record::Prepare(Arc::new(prepared));
@@ -481,7 +491,7 @@ impl Participant {
             server.write(record);
         }
 
-        self.locks.release(txn, &prepared.locks);
+        self.release_locks(txn, &prepared.locks);
         server.cancel_timer(Timer::Retry(txn));
         server.report(Event::Finished {
             txn,

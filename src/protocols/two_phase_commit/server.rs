@@ -12,7 +12,7 @@ use super::ledger::{Entry, Ledger, Record};
 use super::message::{Event, Message, Response, Timer};
 use crate::base::keys::Moment;
 use crate::base::{Fifo, NodeId, SimDuration, SimTime};
-use crate::process::{CauseId, Payload, WaitReason};
+use crate::process::{CauseId, Context, Payload, Process, WaitReason};
 use crate::workload::TransactionId;
 
 /// The maximum number of entries that are not durable yet. Further records share the next entry.
@@ -47,6 +47,14 @@ impl Origin {
         Origin {
             cause,
             wait: WaitReason::OtherWork,
+        }
+    }
+
+    /// Most runs track no causes.
+    #[inline]
+    pub(super) fn resume<P: Process>(self, ctx: &mut Context<P>) {
+        if self.cause != CauseId::default() {
+            ctx.resume_cause(self.cause, self.wait);
         }
     }
 }

@@ -141,11 +141,11 @@ impl ClientPort {
         // A client that has asked for the end closes its connection itself, after the response.
         if let Body::CloseSession(_) = transaction.body {
             let asker = transaction.origin.map(|own| (own.server, own.caller));
-            for (caller, link) in self.links.iter_mut() {
+            self.links.for_each_mut(|caller, link| {
                 if link.session == Some(session) && asker != Some((self.id, *caller)) {
                     link.close(*caller, &mut self.watches, ctx);
                 }
-            }
+            });
         }
     }
 
@@ -182,18 +182,17 @@ impl ClientPort {
     }
 
     pub(super) fn close_all(&mut self, ctx: &mut Ctx) {
-        for (caller, link) in self.links.iter_mut() {
-            link.close(*caller, &mut self.watches, ctx);
-        }
+        self.links
+            .for_each_mut(|caller, link| link.close(*caller, &mut self.watches, ctx));
         self.active_sessions.clear();
     }
 
     pub(super) fn tick_connections(&mut self, ctx: &mut Ctx) {
-        for (caller, link) in self.links.iter_mut() {
+        self.links.for_each_mut(|caller, link| {
             if link.connection.tick(emit_to(*caller, ctx)) == Err(Broken) {
                 link.forget_session(*caller, &mut self.watches);
             }
-        }
+        });
     }
 
     fn notify(&mut self, events: Vec<(Caller, WatchEvent)>, ctx: &mut Ctx) {

@@ -399,11 +399,12 @@ impl OutageMeter<'_> {
     /// other attempt. They are too short for an outage, but a rarely asked part has no other sign of
     /// it.
     fn find_brief_failures(&self, attempts: &[Attempt]) -> Vec<Attempt> {
-        let mut failures = attempts.to_vec();
-        failures.retain(|one| {
+        let is_brief_failure = |one: &&Attempt| {
             one.result == AttemptResult::Unanswered
                 && one.ended.since(one.invoked) < self.min_duration
-        });
+        };
+        let mut failures: Vec<Attempt> =
+            attempts.iter().filter(is_brief_failure).copied().collect();
 
         if !failures.is_empty() {
             let answers = list_answers(attempts);
