@@ -13,7 +13,8 @@ use std::hint::select_unpredictable;
 use super::{NONE, due_time, event_index_in_slab, join_halves};
 
 /// Each doubling adds a step to every update, while the cost of the ladder stays the same.
-/// With 256 slots, the compiler no longer unrolls `climb_from_leaf`, and sweeps lose a tenth of their speed.
+/// With 256 slots, the compiler no longer unrolls `climb_from_leaf`, and sweeps lose a tenth of
+/// their speed.
 pub(super) const MAX_SLOTS: usize = 128;
 const POSITIONS: usize = 2 * MAX_SLOTS;
 const ROOT: usize = 1;
