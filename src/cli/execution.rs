@@ -19,8 +19,8 @@ use crate::report::{
 use crate::run::{LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
-    DigestTrail, EventDigestRecorder, Interrupt, Interrupted, Record, RunDifference, RunFunction,
-    Stopwatch, has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
+    DigestTrail, Interrupt, Interrupted, Record, RunDifference, RunFunction, Stopwatch,
+    has_exhausted_memory, has_panicked, run_guarded, run_twice_and_record_digests,
 };
 use crate::timeline::{MAX_EVENTS, PageNotes, Timeline};
 
@@ -91,9 +91,9 @@ impl FinishedRun {
             verification == Verification::Always || first.verdict == Verdict::Invalid
         };
         let (outcome, mismatch, trail) = if verification == Verification::Never {
-            let mut recorder = EventDigestRecorder::default();
-            let outcome = run_guarded(runner, scenario, seed, &mut recorder, interrupt)?;
-            (outcome, None, recorder.trail)
+            let mut trail = DigestTrail::default();
+            let outcome = run_guarded(runner, scenario, seed, &mut trail, interrupt)?;
+            (outcome, None, trail)
         } else {
             run_twice_and_record_digests(runner, scenario, seed, interrupt, &must_repeat)?
         };

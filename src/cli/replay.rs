@@ -274,7 +274,7 @@ fn run_with_trace(
     } = tracer;
     let event = recorder.find_first_different_event();
     let run = FinishedRun {
-        trail: recorder.trail,
+        trail: recorder.trail.into(),
         ..FinishedRun::new(scenario, outcome?, watch)
     };
 

@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 use std::hash::Hasher;
 
 use super::memory::has_exhausted_memory;
-use super::trail::{DigestTrail, EventDigestRecorder};
+use super::trail::DigestTrail;
 use super::{Interrupt, Interrupted, RunFunction, run_guarded};
 use crate::base::{Digest, Seed};
 use crate::guest::repeat_with_other_processes;
@@ -54,14 +54,13 @@ pub(crate) fn run_twice_and_record_digests(
     let run = |watcher: &mut dyn Watcher| run_guarded(runner, scenario, seed, watcher, interrupt);
 
     let mut recorded = Vec::new();
-    let mut recorder = EventDigestRecorder::default();
+    let mut trail = DigestTrail::default();
     let mut watcher = ObservationHasher::new(|events, all| {
         recorded.push(all);
-        recorder.on_event(events)
+        trail.on_event(events)
     });
     let first = run(&mut watcher)?;
     let first_observations = watcher.observations;
-    let trail = recorder.trail;
     if !must_repeat(&first) {
         return Ok((first, None, trail));
     }
@@ -295,7 +294,7 @@ mod tests {
 
         // The runs end at different positions within a batch.
         for seed in (0..10).map(Seed) {
-            let mut batched = EventDigestRecorder::default();
+            let mut batched = DigestTrail::default();
             let outcome =
                 run_guarded(registry::run, &scenario, seed, &mut batched, &interrupt).unwrap();
             let (_, _, single) =
@@ -305,7 +304,7 @@ mod tests {
                 .unwrap();
 
             let single = single.into_bytes();
-            assert_eq!(batched.trail.into_bytes(), single);
+            assert_eq!(batched.into_bytes(), single);
             assert_eq!(single.len() as u64, 2 * outcome.counters.events);
         }
     }

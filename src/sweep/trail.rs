@@ -24,23 +24,47 @@ impl DigestTrail {
         self.bytes
     }
 
+    fn pack(&mut self) {
+        append_packed(&mut self.bytes, &self.unpacked);
+        self.unpacked.clear();
+    }
+}
+
+impl From<Vec<u8>> for DigestTrail {
+    fn from(bytes: Vec<u8>) -> Self {
+        DigestTrail {
+            bytes,
+            unpacked: Vec::new(),
+        }
+    }
+}
+
+impl Watcher for DigestTrail {
+    fn on_event(&mut self, digest: Digest) -> bool {
+        self.on_events(&[digest])
+    }
+
+    fn events_per_call(&self) -> usize {
+        usize::MAX
+    }
+
     #[inline]
-    fn add(&mut self, digests: &[Digest]) {
+    fn on_events(&mut self, digests: &[Digest]) -> bool {
         if digests.len() > self.unpacked.capacity() - self.unpacked.len() {
             self.pack();
             self.unpacked.reserve(MAX_UNPACKED);
         }
 
         self.unpacked.extend_from_slice(digests);
+        true
     }
+}
 
-    fn pack(&mut self) {
-        let room = (MAX_TRAIL_BYTES - self.bytes.len()) / BYTES_PER_EVENT;
-        let pack = |digest: Digest| (digest.value() as u16).to_le_bytes();
+fn append_packed(bytes: &mut Vec<u8>, digests: &[Digest]) {
+    let room = MAX_TRAIL_BYTES.saturating_sub(bytes.len()) / BYTES_PER_EVENT;
+    let pack = |digest: &Digest| (digest.value() as u16).to_le_bytes();
 
-        let digests = self.unpacked.drain(..).take(room);
-        self.bytes.extend(digests.flat_map(pack));
-    }
+    bytes.extend(digests.iter().take(room).flat_map(pack));
 }
 
 /// Records the trail of a run, and finds the first difference from an earlier run.
@@ -48,7 +72,8 @@ impl DigestTrail {
 #[doc(hidden)]
 pub struct EventDigestRecorder {
     earlier: Vec<u8>,
-    pub(crate) trail: DigestTrail,
+    /// Two bytes for each event, in little-endian order.
+    pub trail: Vec<u8>,
     /// Length of the common prefix of `earlier` and `trail`, in bytes.
     equal: usize,
 }
@@ -62,26 +87,13 @@ impl EventDigestRecorder {
     }
 
     pub fn has_equal_events(&self) -> bool {
-        self.trail.unpacked.is_empty() && self.equal == self.trail.bytes.len()
+        self.equal == self.trail.len()
     }
 
     /// If both runs have the same events, returns the number of events plus one.
     pub fn find_first_different_event(&self) -> Option<u64> {
         (!self.earlier.is_empty() && self.equal < MAX_TRAIL_BYTES)
             .then_some((self.equal / BYTES_PER_EVENT) as u64 + 1)
-    }
-
-    #[inline(never)]
-    fn compare_new_events(&mut self) {
-        let start = self.trail.bytes.len();
-        self.trail.pack();
-
-        if self.equal == start && start < self.earlier.len() {
-            let [old, new] = [&self.earlier, &self.trail.bytes]
-                .map(|trail| trail[start..].chunks(BYTES_PER_EVENT));
-            self.equal +=
-                BYTES_PER_EVENT * old.zip(new).take_while(|(old, new)| old == new).count();
-        }
     }
 }
 
@@ -95,9 +107,14 @@ impl Watcher for EventDigestRecorder {
     }
 
     fn on_events(&mut self, digests: &[Digest]) -> bool {
-        self.trail.add(digests);
-        if !self.earlier.is_empty() {
-            self.compare_new_events();
+        let start = self.trail.len();
+        append_packed(&mut self.trail, digests);
+
+        if self.equal == start && start < self.earlier.len() {
+            let [old, new] =
+                [&self.earlier, &self.trail].map(|trail| trail[start..].chunks(BYTES_PER_EVENT));
+            self.equal +=
+                BYTES_PER_EVENT * old.zip(new).take_while(|(old, new)| old == new).count();
         }
 
         true
@@ -120,7 +137,7 @@ mod tests {
         let mut first = EventDigestRecorder::default();
         first.on_events(&Vec::from_iter(create_digests(&[1, 2, 3, 4, 5])));
 
-        let mut second = EventDigestRecorder::new(first.trail.into_bytes());
+        let mut second = EventDigestRecorder::new(first.trail);
         second.on_events(&Vec::from_iter(create_digests(&[1, 2, 9])));
         second.on_events(&Vec::from_iter(create_digests(&[1, 2, 3, 4, 5]).skip(3)));
 
@@ -132,7 +149,7 @@ mod tests {
         let mut recorder = EventDigestRecorder::default();
         assert!(create_digests(&[1, 2, 3, 4, 5]).all(|digest| recorder.on_event(digest)));
 
-        let earlier = recorder.trail.into_bytes();
+        let earlier = recorder.trail;
         assert_eq!(earlier.len(), 10);
 
         let find_first_difference = |earlier: &[u8], words: &[u64]| {
@@ -157,13 +174,13 @@ mod tests {
         let words = Vec::from_iter(0..2 * MAX_UNPACKED as u64 + 5);
         let digests = Vec::from_iter(create_digests(&words));
 
-        let mut recorder = EventDigestRecorder::default();
+        let mut trail = DigestTrail::default();
         for batch in digests.chunks(7) {
-            recorder.on_events(batch);
+            trail.on_events(batch);
         }
 
         let pack = |digest: &Digest| (digest.value() as u16).to_le_bytes();
         let expected = Vec::from_iter(digests.iter().flat_map(pack));
-        assert_eq!(recorder.trail.into_bytes(), expected);
+        assert_eq!(trail.into_bytes(), expected);
     }
 }
