@@ -412,6 +412,10 @@ impl FaultAction {
         &mut self,
         mut resolve: impl FnMut(&Target, bool) -> Vec<NodeId>,
     ) {
+        if !self.has_link_endpoints() {
+            return;
+        }
+
         let (from, to) = match self {
             FaultAction::Links { from, to, .. }
             | FaultAction::Hold(HoldFault { from, to, .. })
@@ -419,7 +423,7 @@ impl FaultAction {
                 (from.as_mut(), to.as_mut())
             }
             FaultAction::Partition(PartitionShape::OneWay(from, to)) => (Some(from), Some(to)),
-            _ => return,
+            _ => unreachable!("`has_link_endpoints` names the same actions"),
         };
 
         for (end, is_sender) in [(from, true), (to, false)] {
