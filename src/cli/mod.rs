@@ -128,6 +128,12 @@ pub fn run(registry: &Registry) -> ExitCode {
     let is_for_program = args.command.has_machine_readable_output();
     let mut out = BufWriter::new(output::open_stdout(is_for_program));
 
+    // Like a progress bar, this notice depends on the speed of the machine, so scripts do not get it.
+    #[cfg(feature = "wasm")]
+    if !args.appearance.quiet && io::stderr().is_terminal() {
+        crate::guest::announce_compilations(warnings::print_note);
+    }
+
     // A thread that panics must be able to print to stderr, so stderr is not locked.
     let mut err = EscapingWriter::for_terminal(anstream::stderr());
     let mut session = CommandContext {

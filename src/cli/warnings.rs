@@ -69,6 +69,16 @@ pub(super) fn print_message(message: &str) {
     );
 }
 
+/// Prints a note from any thread. Stderr must be a terminal.
+#[cfg(feature = "wasm")]
+pub(super) fn print_note(message: &str) {
+    // A progress bar draws itself again below the note.
+    let _ = console::Term::stderr().clear_line();
+
+    let mut err = super::EscapingWriter::for_terminal(anstream::stderr());
+    let _ = writeln!(err, "note: {message}");
+}
+
 pub(super) fn format_warning(warning: &LocatedError) -> String {
     let LocatedError {
         path,

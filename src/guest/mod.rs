@@ -51,6 +51,8 @@ pub(crate) use log::NodeLog;
 pub(crate) use program::{Program, check_environment};
 pub(crate) use repetition::repeat_with_other_processes;
 pub(crate) use servers::{CommandLine, ServerConfig, name_in_program_folder};
+#[cfg(feature = "wasm")]
+pub(crate) use wasm::announce_compilations;
 
 /// Call this function after the last run. The helpers would also end with the process.
 pub(crate) fn end_helper_processes() {

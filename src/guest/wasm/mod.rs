@@ -3,7 +3,8 @@
 //! The program gets arguments, clocks, random numbers, stdin, stdout and stderr. It gets no real
 //! files and no network. It runs as a future on a stack of its own, and each turn polls it once.
 //!
-//! * [`program`] compiles a module with Wasmtime, after two edits with [`binary`]. [`cache`] keeps the code.
+//! * [`program`] compiles a module with Wasmtime, after two edits with [`binary`]. [`cache`] keeps the code,
+//!   and [`notice`] explains the wait.
 //! * [`go_runtime`] adapts the scheduler of Go, so that a spinning goroutine does not starve stdin.
 //! * [`fuel`] limits the work of a turn, and shortens the [`jumps`] of Go. [`limits`] limits the memory.
 //! * [`imports`] connects the WASI calls to the [`System`] of an instance.
@@ -19,6 +20,7 @@ mod imports;
 mod jumps;
 mod limits;
 mod memory;
+mod notice;
 mod poll;
 mod program;
 mod stdio;
@@ -36,6 +38,7 @@ use crate::base::keys::ProgramFile;
 use fuel::FUEL_PER_TURN;
 use imports::{Exports, Host, SharedSystem};
 use limits::Limits;
+pub(crate) use notice::announce_compilations;
 use program::Program;
 use system::System;
 

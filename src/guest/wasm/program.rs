@@ -10,6 +10,7 @@ use super::cache::CodeCache;
 use super::fuel;
 use super::go_runtime::{self, Adaptation};
 use super::imports::{self, Host};
+use super::notice::announce_if_slow;
 use crate::base::Digest;
 
 /// Go grows its stacks on demand, so its programs recurse much deeper than Wasmtime's default allows.
@@ -36,7 +37,10 @@ impl Program {
         // Without a folder for the cache, each command compiles the module.
         let cache = CodeCache::open(CacheConfig::new());
         let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
-        let program = Arc::new(Program::compile(&bytes, cache.as_ref())?);
+
+        let notice = format!("compiling {} to machine code", path.display());
+        let program = announce_if_slow(&notice, || Program::compile(&bytes, cache.as_ref()))?;
+        let program = Arc::new(program);
         programs.push((content, Arc::clone(&program)));
 
         Ok(program)
