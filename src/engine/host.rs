@@ -57,8 +57,8 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
         writes.next_ticket += 1;
 
         if !flags.writes_need_sync {
-            writes.completed.push_back((ticket, Ok(())));
-            flags.has_completed_writes = true;
+            writes.instant_writes += 1;
+            flags.has_instant_writes = true;
             return (ticket, writes.disk.reserve_durable_write(journal));
         }
 

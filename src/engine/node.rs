@@ -31,8 +31,8 @@ pub(super) struct NodeFlags {
     /// Messages wait until earlier writes are durable.
     pub(super) has_write_barrier: bool,
     pub(super) has_unsynced_writes: bool,
-    /// Some writes are durable, but the process has not been notified yet.
-    pub(super) has_completed_writes: bool,
+    /// True while [`DiskWrites::instant_writes`] is not 0.
+    pub(super) has_instant_writes: bool,
     /// If `writes_need_sync` is false, each write is durable at once.
     pub(super) writes_need_sync: bool,
     /// A fault waits for a change of the node's role, or for the end of its handover.
@@ -173,8 +173,11 @@ pub(super) struct DiskWrites<P: Process> {
     pub(super) barrier: Fifo<(Ticket, bool)>,
     /// The ticket identifies the last write that must be durable before the node sends the message.
     pub(super) delayed: DelayedOutputs<P>,
-    /// Write results that the process has not received yet.
+    /// Results of synced writes that the process has not received yet.
     pub(super) completed: Fifo<(Ticket, Result<(), DiskError>)>,
+    /// The number of latest writes that were durable at once, and whose results the process has not
+    /// received yet. It is 0 between events.
+    pub(super) instant_writes: u64,
     pub(super) next_ticket: u64,
 }
 
@@ -203,6 +206,7 @@ impl<P: Process> Default for DiskWrites<P> {
             barrier: Fifo::default(),
             delayed: Fifo::default(),
             completed: Fifo::default(),
+            instant_writes: 0,
             next_ticket: 0,
         }
     }

@@ -18,7 +18,7 @@ use super::timers::PoppedTimer;
 use crate::base::keys::{Moment, Settings};
 use crate::base::{
     Address, ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId,
-    SimDuration, SimTime, cold_path, prefetch_memory,
+    SimDuration, SimTime, Ticket, cold_path, prefetch_memory,
 };
 use crate::network::Loss;
 use crate::process::{
@@ -965,13 +965,39 @@ impl<P: Process, C> World<P, C> {
         let flags = self.core.nodes[node.index()].flags;
         if flags.has_unsynced_writes {
             self.core.start_disk_syncs(node);
-        } else if flags.has_completed_writes {
-            self.deliver_disk_write_results(node, u64::MAX, observer);
+        } else if flags.has_instant_writes {
+            self.deliver_instant_write_results(node, observer);
         }
 
         if flags.is_watched {
             cold_path();
             self.inspect_watched_node(node, observer);
+        }
+    }
+
+    /// Such writes cannot fail, and no output waits for them. `on_durable` may add further ones.
+    #[inline(never)]
+    fn deliver_instant_write_results<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
+        let process = self.processes[node.index()]
+            .as_mut()
+            .expect("the node is up");
+        let mut host = NodeOutputHandler {
+            core: &mut self.core,
+            observer,
+            node,
+        };
+
+        loop {
+            let NodeState { flags, writes, .. } = &mut host.core.nodes[node.index()];
+            let writes = writes.get_or_init();
+            let ticket = Ticket(writes.next_ticket - writes.instant_writes);
+            writes.instant_writes -= 1;
+            flags.has_instant_writes = writes.instant_writes > 0;
+
+            process.on_durable(ticket, Ok(()), &mut host);
+            if !host.core.nodes[node.index()].flags.has_instant_writes {
+                return;
+            }
         }
     }
 
@@ -1062,7 +1088,6 @@ impl<P: Process, C> World<P, C> {
             let state = &mut self.core.nodes[node.index()];
             let writes = state.writes.get_or_init();
             let Some((ticket, result)) = writes.completed.pop_front() else {
-                state.flags.has_completed_writes = false;
                 break;
             };
 
