@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use crate::base::{ClientId, Digest};
+use crate::base::{ClientId, Digest, cold_path};
 use crate::monitor::{name_hash, name_state};
 use crate::process::{Context, Payload, Process, RequestId};
 use crate::replication::{KvCommand, LogResponse, StateMachine};
@@ -50,10 +50,14 @@ impl<Members: Hash + Debug, C: Payload> Command<Members, C> {
         machine: &mut M,
         repeats_commands: bool,
     ) -> Option<LogResponse<M::Answer>> {
+        if !repeats_commands && let Command::Kv(command) = self {
+            return machine.apply(command);
+        }
+
+        cold_path();
         match self {
             Command::Noop | Command::Configure(_) => None,
-            Command::Kv(command) if repeats_commands => machine.apply_without_session(command),
-            Command::Kv(command) => machine.apply(command),
+            Command::Kv(command) => machine.apply_without_session(command),
             Command::Read { key } => Some(LogResponse::Done(machine.read(*key))),
             Command::OpenSession => {
                 Some(LogResponse::Opened(machine.sessions_mut()?.open_session()))

@@ -1,5 +1,6 @@
 //! A replicated key-value store with client sessions.
 
+use super::kv_store::KvStore;
 use super::{LogRequest, LogResponse, StateMachine, payload_sizes};
 use crate::base::{HashTable, debug_as_number, mix_bits};
 use crate::history::Value;
@@ -9,7 +10,7 @@ use crate::process::{Lineage, Payload};
 #[derive(Clone, Debug)]
 pub struct KvMachine {
     /// The current value of each key that has been written. No operation removes a key.
-    store: HashTable<u32, i64>,
+    store: KvStore,
     /// `None` in a run without monitors.
     evidence: Option<Evidence>,
     /// The open client sessions, which are part of the replicated state.
@@ -31,7 +32,7 @@ impl KvMachine {
     pub fn new(max_sessions: usize, has_digest: bool) -> Self {
         let sessions = ClientSessions::new(max_sessions, has_digest);
         KvMachine {
-            store: HashTable::new(),
+            store: KvStore::default(),
             evidence: has_digest.then(Evidence::default),
             sessions,
         }
@@ -55,17 +56,13 @@ impl KvMachine {
 
     /// Returns the current value of `key` as a [`KvAnswer::Value`].
     pub fn read(&self, key: u32) -> KvAnswer {
-        KvAnswer::Value(self.store.get(&key).copied())
+        KvAnswer::Value(self.store.get(key))
     }
 
     /// Returns the values of the keys `0..keys`, with [`Value::Nil`] for a key without a value.
     pub fn values(&self, keys: u32) -> Vec<Value> {
         (0..keys)
-            .map(|key| {
-                self.store
-                    .get(&key)
-                    .map_or(Value::Nil, |&value| Value::Int(value))
-            })
+            .map(|key| self.store.get(key).map_or(Value::Nil, Value::Int))
             .collect()
     }
 
@@ -132,7 +129,7 @@ impl StateMachine for KvMachine {
         for key in keys {
             parts.extend(
                 self.store
-                    .get(&key)
+                    .get(key)
                     .map(|value| (format!("key {key}"), value.to_string())),
             );
         }
@@ -162,21 +159,18 @@ impl StateMachine for KvMachine {
     }
 }
 
-fn execute(store: &mut HashTable<u32, i64>, evidence: &mut Option<Evidence>, op: KvOp) -> KvAnswer {
+#[inline(always)]
+fn execute(store: &mut KvStore, evidence: &mut Option<Evidence>, op: KvOp) -> KvAnswer {
     match op {
-        KvOp::Read { key } => KvAnswer::Value(store.get(&key).copied()),
-        KvOp::Cas { key, old, .. } if store.get(&key) != Some(&old) => KvAnswer::CasFailed,
-        KvOp::Create { key, .. } if store.get(&key).is_some() => KvAnswer::CasFailed,
+        KvOp::Read { key } => KvAnswer::Value(store.get(key)),
+        KvOp::Cas { key, old, .. } if store.get(key) != Some(old) => KvAnswer::CasFailed,
+        KvOp::Create { key, .. } if store.get(key).is_some() => KvAnswer::CasFailed,
         KvOp::Write { key, value }
         | KvOp::Cas {
             key, new: value, ..
         }
         | KvOp::Create { key, value } => {
-            // An insertion also checks the capacity, and most keys exist.
-            let before = match store.get_mut(&key) {
-                Some(stored) => Some(std::mem::replace(stored, value)),
-                None => store.insert(key, value),
-            };
+            let before = store.insert(key, value);
             if let Some(Evidence { digest, lineage }) = evidence {
                 lineage.add_write(key, value);
                 let before = before.map_or(0, |before| hash_key_value_pair(key, before));

@@ -83,7 +83,11 @@ impl NodeSet {
             first = first.max(value);
 
             if self.is_empty() {
-                return Some([first, second, third][majority_size(count) - 1]);
+                return Some(match majority_size(count) {
+                    1 => first,
+                    2 => second,
+                    _ => third,
+                });
             }
         }
 

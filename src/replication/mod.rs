@@ -1,6 +1,7 @@
 //! Code that several replication protocols share.
 
 mod group;
+mod kv_store;
 mod machine;
 mod members;
 mod node_set;

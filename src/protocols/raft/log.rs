@@ -97,8 +97,20 @@ impl<C: Clone> Log<C> {
 
         self.entries.truncate(position);
         match entries {
-            [entry] => self.entries.push_in_place(entry.clone()),
+            [entry] => self.append_copy(entry),
             entries => self.entries.extend_from_slice(entries),
+        }
+    }
+
+    /// A clone of the whole enum would pass through the stack, which stalls the processor.
+    #[inline(always)]
+    pub(super) fn append_copy(&mut self, entry: &Entry<C>) {
+        match &entry.command {
+            Command::Kv(command) => self.entries.push_in_place(Entry {
+                term: entry.term,
+                command: Command::Kv(command.clone()),
+            }),
+            _ => self.entries.push(entry.clone()),
         }
     }
 

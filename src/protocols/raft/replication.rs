@@ -22,7 +22,7 @@ use super::{
     MessageOf, PendingReads, Raft, RaftConfig, ReadMode, ReadRequester, Role, SnapshotMetadata,
     Term, Timer, moments,
 };
-use crate::base::{Digest, NodeId, PushInPlace, SimDuration, Ticket};
+use crate::base::{Digest, NodeId, SimDuration, Ticket};
 use crate::monitor::LogEvent;
 use crate::process::{CommandId, Context};
 use crate::protocols::kv_log::{RequestOrigin, state_digest};
@@ -186,7 +186,7 @@ impl<M: StateMachine> Raft<M> {
             term: self.term,
             command,
         };
-        self.log.entries.push_in_place(entry.clone());
+        self.log.append_copy(&entry);
 
         let index = self.log.last_index();
         self.membership
@@ -324,7 +324,7 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// If the log needs all `entries`, they move into the record on disk.
+    /// The `entries` that the log lacks move into the record on disk.
     #[inline(always)]
     pub(super) fn on_append_entries(
         &mut self,
@@ -363,12 +363,10 @@ impl<M: StateMachine> Raft<M> {
         };
 
         if stored < sent.len() {
-            let new = if stored == 0 {
-                std::mem::replace(entries, Entries::None)
-            } else {
-                entries.skip(stored)
-            };
-            self.store_entries(first.advance_by(stored), new, commit, ctx);
+            if stored > 0 {
+                *entries = entries.skip(stored);
+            }
+            self.store_entries(first.advance_by(stored), entries, commit, ctx);
         }
 
         assert!(
@@ -388,7 +386,7 @@ impl<M: StateMachine> Raft<M> {
     fn store_entries(
         &mut self,
         first: LogIndex,
-        entries: Entries<M::Command>,
+        entries: &mut Entries<M::Command>,
         commit: LogIndex,
         ctx: &mut Context<Self>,
     ) {
@@ -410,7 +408,7 @@ impl<M: StateMachine> Raft<M> {
         let known_commit = commit.max(self.commit_index);
         let record = DiskRecord::Entries {
             first,
-            entries,
+            entries: std::mem::replace(entries, Entries::None),
             commit: known_commit,
         };
         self.unsynced_write = Some(ctx.persist(record));
@@ -428,6 +426,7 @@ impl<M: StateMachine> Raft<M> {
 
     /// A follower reports the start of the conflicting term, which the leader then skips (Raft
     /// §5.3).
+    #[inline(always)]
     pub(super) fn create_conflict_result(&self, prev_index: LogIndex) -> AppendResult {
         let term = self.log.term_at_index(prev_index);
         AppendResult::Conflict {
@@ -545,6 +544,7 @@ impl<M: StateMachine> Raft<M> {
         self.send_append_entries(from, ctx);
     }
 
+    #[inline]
     pub(super) fn on_entries_durable(&mut self, write: Ticket, ctx: &mut Context<Self>) {
         let Role::Leader(leader) = &mut self.role else {
             return;
@@ -611,6 +611,9 @@ impl<M: StateMachine> Raft<M> {
             && self.log.entry(self.last_applied.next()).is_some()
         {
             let response = self.apply_next_entry(ctx);
+            if ctx.has_monitors() {
+                self.observe_applied_entry(ctx);
+            }
             if self.forwarded_writes.awaits_entries() {
                 self.answer_forwarded_write(response.as_ref(), ctx);
             }
@@ -659,19 +662,21 @@ impl<M: StateMachine> Raft<M> {
         }
 
         let repeats_commands = self.has_bug(Bug::RepeatsCommands);
-        let response = entry.command.apply(&mut self.machine, repeats_commands);
+        entry.command.apply(&mut self.machine, repeats_commands)
+    }
 
-        if ctx.has_monitors() {
-            let (_, members) = self.membership.configuration_at_index(index);
-            ctx.observe(LogEvent::Applied {
-                index: index.0,
-                term: entry.term.0,
-                digest: entry.command.digest(),
-                state: state_digest(&self.machine, &members),
-            });
-        }
+    #[inline(always)]
+    fn observe_applied_entry(&self, ctx: &mut Context<Self>) {
+        let index = self.last_applied;
+        let entry = self.log.entry(index).expect("the entry was just applied");
+        let (_, members) = self.membership.configuration_at_index(index);
 
-        response
+        ctx.observe(LogEvent::Applied {
+            index: index.0,
+            term: entry.term.0,
+            digest: entry.command.digest(),
+            state: state_digest(&self.machine, &members),
+        });
     }
 
     /// `commit` is the commit index when the node appends the entries.
