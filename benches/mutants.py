@@ -3,7 +3,8 @@
 
 `draw` prints a random sample of all mutations. `run` builds a scratch copy in which a switch turns
 on one mutation of such a sample, searches for each, and prints the sample with its results.
-It needs `pip install -r benches/mutants-requirements.txt`.
+`verify` only checks that the source still has the code of a sample.
+The script needs `pip install -r benches/mutants-requirements.txt`.
 """
 
 import argparse
@@ -38,11 +39,11 @@ REPORTING_FUNCTIONS = re.compile(
     r"describe.*|emit_.*|find_surviving.*|has_(private_)?bug|abstract_state|add_writes_to"
     r"|can_win_election|digest|electorates|fmt|has_majorities|hash|kind|leads|lease_end"
     r"|list_open_work|quorums|required_majorities|send_log_as_if_complete|size|takes_part"
-    r"|report|voter_sets|waits_for"
+    r"|observe_.*|report|voter_sets|waits_for"
 )
 REPORTING_CALLS = re.compile(
     r"Bug::|Event::|has_monitors|_moment\(|moments::|emit_|(refuse|abandon)_command"
-    r"|report_command_timeout|(await|report)_commit\(|lineage|last_leader|\.reserve\("
+    r"|report_command_timeout|(await|report)_commit\(|lineage|observe_|last_leader|\.reserve\("
 )
 PLANTED_BRANCH = re.compile(r"[\w.]+has_(private_)?bug\([\w:]+\)")
 
@@ -247,14 +248,22 @@ def draw(options: argparse.Namespace) -> Iterator[list[str]]:
     yield from sorted(random.Random(options.seed).sample(identities, options.count))
 
 
-def run(options: argparse.Namespace) -> Iterator[list[str]]:
+def read_sample(path: Path) -> dict[int, Mutation]:
     known = {mutation.identity: mutation for mutation in list_mutations()}
-    with options.table.open() as table:
+    with path.open() as table:
         drawn = [tuple(row[name] for name in IDENTITY) for row in csv.DictReader(table)]
     if missing := [identity for identity in drawn if identity not in known]:
-        sys.exit(f"the source no longer has this code: {missing}")
+        sys.exit(f"{path}: the source no longer has this code; name its replacement: {missing}")
 
-    mutations = {number: known[identity] for number, identity in enumerate(drawn, 1)}
+    return {number: known[identity] for number, identity in enumerate(drawn, 1)}
+
+
+def verify(options: argparse.Namespace) -> Iterator[list[str]]:
+    yield [f"the source has the code of all {len(read_sample(options.table))} mutations"]
+
+
+def run(options: argparse.Namespace) -> Iterator[list[str]]:
+    mutations = read_sample(options.table)
     binary = build(mutations, ROOT / "target/mutants")
 
     def search_original(folder: str) -> tuple[str, Search]:
@@ -283,6 +292,10 @@ def main() -> None:
     of_draw.add_argument("--seed", type=int, required=True)
     of_draw.add_argument("--count", type=int, default=100)
     of_draw.set_defaults(command=draw)
+
+    of_verify = commands.add_parser("verify")
+    of_verify.add_argument("table", type=Path, help="the output of `draw` or of `run`")
+    of_verify.set_defaults(command=verify)
 
     of_run = commands.add_parser("run")
     of_run.add_argument("table", type=Path, help="the output of `draw` or of `run`")
