@@ -107,7 +107,7 @@ impl OperationPairer {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(super) fn add_event(
         &mut self,
         event: &Event,
@@ -181,7 +181,7 @@ impl OpenOperations {
 
 impl HistoryOperation {
     #[doc(hidden)]
-    #[inline]
+    #[inline(always)]
     pub fn from_invocation(event: &Event, index: usize) -> HistoryOperation {
         let f = event.f.clone();
         let key = event.key.clone();
@@ -203,7 +203,7 @@ impl HistoryOperation {
     }
 
     #[doc(hidden)]
-    #[inline]
+    #[inline(always)]
     pub fn set_completion(&mut self, event: &Event, index: usize) -> Result<(), String> {
         if event.f != self.f {
             let found = shorten_text(&event.f);
