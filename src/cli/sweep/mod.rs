@@ -699,9 +699,9 @@ pub(super) fn create_progress_bar(count: Option<u64>, unit: &str, is_quiet: bool
 
     let template = match count {
         Some(_) => {
-            format!("{{wide_bar}} {{pos}}/{{len}} {unit}  {{per_sec}}  {{msg}}  {{eta}} left")
+            format!("{{wide_bar}} {{pos}}/{{len}} {unit}  {{per_sec:1}}  {{msg}}  {{eta}} left")
         }
-        None => format!("{{spinner}} {{pos}} {unit}  {{per_sec}}  {{msg}}"),
+        None => format!("{{spinner}} {{pos}} {unit}  {{per_sec:1}}  {{msg}}"),
     };
 
     let style =
