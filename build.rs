@@ -5,6 +5,7 @@
     reason = "reads what cargo says and writes what the program includes"
 )]
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs, io};
@@ -13,6 +14,8 @@ use std::{env, fs, io};
 const HOME: &str = "scenarios";
 const LIBRARY: &str = "src/guest/native/library";
 const NATIVE_TARGET: &str = "x86_64-unknown-linux-gnu";
+/// The address space that the library takes in a program. Another size changes the runs of servers.
+const LIBRARY_BYTES: u64 = 360 << 10;
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
@@ -40,7 +43,8 @@ fn compile_library(out: &Path) -> io::Result<()> {
         "--edition=2024",
     ]);
     rustc.args([
-        "-Copt-level=2",
+        // This leaves room in `LIBRARY_BYTES`, and costs a run less than 1 %.
+        "-Copt-level=s",
         "-Clto",
         "-Ccodegen-units=1",
         "-Cpanic=abort",
@@ -48,18 +52,61 @@ fn compile_library(out: &Path) -> io::Result<()> {
     // `pthread_cancel` and backtraces unwind through the frames of the library.
     rustc.args(["-Cforce-unwind-tables=yes", "-Cstrip=debuginfo"]);
     rustc.args(["-Clink-arg=-Wl,-z,initfirst", "--target", NATIVE_TARGET]);
-    rustc.arg("-o").arg(out.join("native.so"));
+
+    let library = out.join("native.so");
+    rustc.arg("-o").arg(&library);
 
     if let Ok(linker) = env::var("RUSTC_LINKER") {
         rustc.arg(format!("-Clinker={linker}"));
     }
 
     match rustc.status()?.success() {
-        true => Ok(()),
+        true => pad_library(&library),
         false => Err(io::Error::other(
             "the library of the native runner does not compile",
         )),
     }
+}
+
+/// Extends the last segment with zeros. No flag does this in all linkers.
+///
+/// The size of the library moves all later mappings of a program, and jemalloc seeds its timers with
+/// an address. So another compiler or one more function would otherwise give a seed another run.
+fn pad_library(path: &Path) -> io::Result<()> {
+    // The fields of the file's header, and of a segment's header (`man 5 elf`).
+    const E_PHOFF: Range<usize> = 32..40;
+    const E_PHNUM: Range<usize> = 56..58;
+    const P_TYPE: Range<usize> = 0..4;
+    const P_VADDR: Range<usize> = 16..24;
+    const P_MEMSZ: Range<usize> = 40..48;
+    const SEGMENT_HEADER_BYTES: usize = 56;
+    const PT_LOAD: u64 = 1;
+
+    let mut file = fs::read(path)?;
+    let offset = read_number(&file[E_PHOFF]) as usize;
+    let count = read_number(&file[E_PHNUM]) as usize;
+
+    let segment = file[offset..]
+        .chunks_exact_mut(SEGMENT_HEADER_BYTES)
+        .take(count)
+        .rfind(|segment| read_number(&segment[P_TYPE]) == PT_LOAD)
+        .expect("a library has segments");
+
+    let start = read_number(&segment[P_VADDR]);
+    let end = start + read_number(&segment[P_MEMSZ]);
+    if end > LIBRARY_BYTES {
+        println!("cargo::warning=the native library is too large: servers will run differently");
+        return Ok(());
+    }
+
+    segment[P_MEMSZ].copy_from_slice(&(LIBRARY_BYTES - start).to_le_bytes());
+    fs::write(path, file)
+}
+
+fn read_number(field: &[u8]) -> u64 {
+    let mut bytes = [0; 8];
+    bytes[..field.len()].copy_from_slice(field);
+    u64::from_le_bytes(bytes)
 }
 
 fn pack_scenarios(out: &Path) -> io::Result<()> {
