@@ -406,12 +406,9 @@ impl Connection {
     }
 
     fn find_keepalive(&self, options: &Options) -> Option<SimTime> {
-        if !options.is_on(options::KEEPALIVE) || self.awaits_peer() {
-            return None;
-        }
+        let keepalive = options.keepalive().filter(|_| !self.awaits_peer())?;
 
-        let interval = options.number(options::KEEPALIVE_INTERVAL);
-        let seconds = options.number(options::KEEPALIVE_IDLE) + self.keepalive_probes * interval;
+        let seconds = keepalive.idle_seconds + self.keepalive_probes * keepalive.interval_seconds;
         Some(self.last_heard + SimDuration::from_secs(seconds))
     }
 

@@ -95,6 +95,10 @@ impl Disk {
         self.ended_syncs
     }
 
+    pub(super) fn has_failed_syncs(&self) -> bool {
+        !self.failed_syncs.is_empty()
+    }
+
     pub(super) fn execute(
         &mut self,
         caller @ (program, _): Caller,

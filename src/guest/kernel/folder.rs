@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use super::file_system::FileId;
-use super::wire::{FileRequest, Identity};
+use super::wire::{FileRequest, Identity, OTHER_DEVICE};
 use crate::guest::START_OF_RUN_NS;
 use crate::guest::scratch::ScratchFolder;
 
@@ -16,7 +16,6 @@ pub(in crate::guest) const TEMPORARY: &str = "tmp";
 
 /// A server that finds its data on the device of `/dev/shm` takes the disk for memory.
 const OWN_DEVICE: u64 = 1;
-const OTHER_DEVICE: u64 = 2;
 
 /// A node of Maelstrom sees this much free space.
 const SPACE: u64 = 64 << 30;

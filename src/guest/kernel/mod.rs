@@ -246,6 +246,7 @@ impl Kernel {
         }
 
         reply.ended_syncs = devices.disk.count_ended_syncs();
+        reply.has_failed_syncs = devices.disk.has_failed_syncs();
         reply
     }
 

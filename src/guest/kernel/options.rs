@@ -32,9 +32,20 @@ const IPV6: u32 = 41;
 /// Linux doubles a requested size, and keeps it between a minimum and twice `net.core.wmem_max`.
 const BUFFER_SIZES: [i32; 2] = [4_608, 425_984];
 
-/// Has the values that the program has set. Those that nothing reads have no effect.
 #[derive(Clone, Default)]
-pub(super) struct Options(BTreeMap<OptionName, Vec<u8>>);
+pub(super) struct Options {
+    /// The values that the program has set. Those that nothing reads have no effect.
+    values: BTreeMap<OptionName, Vec<u8>>,
+    // Each turn needs these of every socket, so `set` decodes them.
+    keepalive: Option<Keepalive>,
+    timeouts: [u64; 2],
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Keepalive {
+    pub(super) idle_seconds: u64,
+    pub(super) interval_seconds: u64,
+}
 
 impl Options {
     pub(super) fn set(&mut self, name: OptionName, mut value: Vec<u8>) -> Result<(), Errno> {
@@ -58,12 +69,15 @@ impl Options {
         };
 
         value[..4].copy_from_slice(&stored.to_le_bytes());
-        self.0.insert(name, value);
+        self.values.insert(name, value);
+
+        self.keepalive = self.decode_keepalive();
+        self.timeouts = self.decode_timeouts();
         Ok(())
     }
 
     pub(super) fn get(&self, name: OptionName) -> Vec<u8> {
-        self.0.get(&name).cloned().unwrap_or_else(|| {
+        self.values.get(&name).cloned().unwrap_or_else(|| {
             let mut value = find_default(name).to_le_bytes().to_vec();
             value.resize(count_bytes(name), 0);
             value
@@ -71,7 +85,7 @@ impl Options {
     }
 
     pub(super) fn number(&self, name: OptionName) -> u64 {
-        let value = self.0.get(&name).map(|value| read_integer(value));
+        let value = self.values.get(&name).map(|value| read_integer(value));
         value.unwrap_or_else(|| find_default(name)).max(0) as u64
     }
 
@@ -81,13 +95,28 @@ impl Options {
 
     /// `SO_LINGER` with the time 0.
     pub(super) fn resets_at_close(&self) -> bool {
-        self.is_on(LINGER) && read_integer(&self.0[&LINGER][4..]) == 0
+        self.is_on(LINGER) && read_integer(&self.values[&LINGER][4..]) == 0
+    }
+
+    pub(super) fn keepalive(&self) -> Option<Keepalive> {
+        self.keepalive
     }
 
     /// Those of reads and writes, in nanoseconds.
-    pub(super) fn read_timeouts(&self) -> [u64; 2] {
+    pub(super) fn timeouts(&self) -> [u64; 2] {
+        self.timeouts
+    }
+
+    fn decode_keepalive(&self) -> Option<Keepalive> {
+        self.is_on(KEEPALIVE).then(|| Keepalive {
+            idle_seconds: self.number(KEEPALIVE_IDLE),
+            interval_seconds: self.number(KEEPALIVE_INTERVAL),
+        })
+    }
+
+    fn decode_timeouts(&self) -> [u64; 2] {
         TIMEOUTS.map(|name| {
-            let Some(time) = self.0.get(&name) else {
+            let Some(time) = self.values.get(&name) else {
                 return 0;
             };
 

@@ -77,7 +77,7 @@ impl Sockets {
             socket: id,
             events: socket.list_events(),
             edges: socket.edges,
-            timeouts: socket.options.read_timeouts(),
+            timeouts: socket.options.timeouts(),
             has_spare_room: socket.has_spare_room(),
         }
     }
@@ -248,12 +248,8 @@ impl Sockets {
     pub(in crate::guest) fn emit(&mut self, now: SimTime) -> Vec<Segment> {
         let mut segments = std::mem::take(&mut self.unsent);
 
-        for id in Vec::from_iter(self.by_id.keys().copied()) {
-            self.emit_from(id, now, &mut segments);
-            if self.is_obsolete(id, now) {
-                self.by_id.remove(&id);
-            }
-        }
+        self.emit_from_connections(now, &mut segments);
+        self.remove_obsolete(now);
 
         let address = self.address;
         let is_local = |one: &mut Segment| one.to.host == address || is_loopback(one.to.host);
@@ -270,31 +266,38 @@ impl Sockets {
         timers.chain(self.loopback.front().map(|(at, _)| *at)).min()
     }
 
-    fn emit_from(&mut self, id: SocketId, now: SimTime, segments: &mut Vec<Segment>) {
-        let socket = self.by_id.get_mut(&id).expect("the socket exists");
-        let Role::Stream(one) = &mut socket.role else {
-            return;
-        };
+    fn emit_from_connections(&mut self, now: SimTime, segments: &mut Vec<Segment>) {
+        for socket in self.by_id.values_mut() {
+            let Role::Stream(one) = &mut socket.role else {
+                continue;
+            };
 
-        if let Err(error) = one.emit(&socket.options, self.max_segment_bytes, now, segments) {
-            let (port, peer) = (one.local.port, name_address(one.remote));
-            self.notes.push(format!(
-                "the connection from the port {port} to {peer} times out"
-            ));
-            return socket.end(Some(error));
-        }
-
-        if one.input.has_ended && one.output.has_ended && !one.awaits_peer() {
-            if one.has_ended_first {
-                let key = (one.local.port, socket.options.is_on(REUSE_ADDRESS));
-                self.waiting_ports.insert(key, now + LINGER_TIME);
+            if let Err(error) = one.emit(&socket.options, self.max_segment_bytes, now, segments) {
+                let (port, peer) = (one.local.port, name_address(one.remote));
+                self.notes.push(format!(
+                    "the connection from the port {port} to {peer} times out"
+                ));
+                socket.end(Some(error));
+            } else if one.input.has_ended && one.output.has_ended && !one.awaits_peer() {
+                if one.has_ended_first {
+                    let key = (one.local.port, socket.options.is_on(REUSE_ADDRESS));
+                    self.waiting_ports.insert(key, now + LINGER_TIME);
+                }
+                socket.end(None);
             }
-            socket.end(None);
         }
     }
 
-    fn is_obsolete(&self, id: SocketId, now: SimTime) -> bool {
-        let socket = &self.by_id[&id];
+    fn remove_obsolete(&mut self, now: SimTime) {
+        let sockets = self.by_id.iter();
+        let obsolete = sockets.filter(|(id, socket)| self.is_obsolete(**id, socket, now));
+
+        for id in Vec::from_iter(obsolete.map(|(id, _)| *id)) {
+            self.by_id.remove(&id);
+        }
+    }
+
+    fn is_obsolete(&self, id: SocketId, socket: &Socket, now: SimTime) -> bool {
         let is_closed = socket.phase() == Phase::Closed;
 
         match socket.owner {

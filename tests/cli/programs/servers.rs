@@ -254,6 +254,19 @@ fn rename_survives_even_if_it_changes_its_own_path() {
 }
 
 #[test]
+fn only_own_folders_change_their_time() {
+    let (_, log) = run_processes(&HOST, "['{{ bin }} folders']", "");
+    assert!(log.contains("passed\n"), "{log}");
+}
+
+/// With one more page, Redis has other runs, and stored seeds no longer repeat.
+#[test]
+fn library_has_the_same_size_in_every_build() {
+    let (_, log) = run_processes(&HOST, "['{{ bin }} library']", "");
+    assert!(log.contains("368640 bytes\n"), "{log}");
+}
+
+#[test]
 fn shutdown_sends_sigterm_and_waits() {
     let fault = describe_fault("shutdown", "target = 0; at = \"1s\"");
     let (folder, _) = run_processes(&HOST, "['{{ bin }} stop']", &fault);

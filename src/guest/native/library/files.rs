@@ -249,7 +249,11 @@ pub(crate) fn wait_for_sync(file: Identity) -> Result {
     while with(|process| process.node.ended_syncs) < sync {
         threads::block(Wait::Sync(sync), None, ClockKind::Monotonic);
     }
-    request_file(FileRequest::EndSync { sync }).map(|_| 0)
+
+    if with(|process| process.node.has_failed_syncs) {
+        request_file(FileRequest::EndSync { sync })?;
+    }
+    Ok(0)
 }
 
 /// Serves the calls that change the permissions, the owner or the times of a file.

@@ -143,6 +143,7 @@ impl Process {
 
         // Only a turn ends a sync, so no waiting thread misses this.
         self.node.ended_syncs = reply.ended_syncs;
+        self.node.has_failed_syncs = reply.has_failed_syncs;
     }
 }
 

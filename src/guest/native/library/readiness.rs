@@ -52,6 +52,16 @@ impl Descriptors {
             return kernel::poll(interests);
         }
 
+        // An event loop waits for one epoll set, to which the kernel could add nothing.
+        if let [interest] = interests
+            && interest.events as u32 == IN
+            && let Some(Kind::Epoll(id)) = self.find(interest.descriptor)
+            && self.epoll_sets[&id].has_events(&self.sockets)
+        {
+            interest.occurred = interest.events;
+            return 1;
+        }
+
         let is_socket = |one: &Interest| matches!(self.find(one.descriptor), Some(Kind::Socket(_)));
         if !interests.iter().all(is_socket) {
             kernel::poll(interests);
@@ -276,8 +286,13 @@ pub(crate) fn epoll_wait(call: &Call) -> Result {
     }
 
     let descriptor = call.int(0);
-    with(|process| process.find_kind(descriptor))?;
-    wait_until_ready(&mut [Interest::to_read(descriptor)], deadline)?;
+    let kind = with(|process| process.find_kind(descriptor))?;
+    let ready = wait_until_ready(&mut [Interest::to_read(descriptor)], deadline)?;
+
+    // After a timeout, the kernel could only object to the arguments.
+    if ready == 0 && matches!(kind, Kind::Epoll(_)) && call.int(2) > 0 {
+        return Ok(0);
+    }
 
     let mut count = call.with_number(numbers::EPOLL_WAIT).with(3, 0).forward()?;
     let room = call.int(2) as usize - count;

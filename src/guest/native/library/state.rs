@@ -1,6 +1,7 @@
 //! What the library knows about its process. Only the thread with the baton may access it.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::arch::asm;
 use core::cell::RefCell;
@@ -41,6 +42,8 @@ pub(crate) struct Process {
     pub(crate) wall_offset: u64,
     /// The name under which the program sees its working folder.
     pub(crate) working_folder: Vec<u8>,
+    /// The replies to `Describe` for the folders that the host cannot change.
+    pub(crate) read_only_folders: BTreeMap<Identity, [u64; 2]>,
     /// The signals for any thread. Bit 0 is signal 1.
     pub(crate) pending_signals: u64,
     /// The program's actions for SIGSEGV and SIGCHLD, whose real actions belong to the library.
@@ -65,6 +68,7 @@ pub(crate) struct Node {
     pub(crate) max_open_files: u64,
     pub(crate) ended_syncs: u64,
 
+    pub(crate) has_failed_syncs: bool,
     pub(crate) has_read_input: bool,
     /// True until the program makes progress after a denied call.
     pub(crate) has_denied_call: bool,
@@ -94,6 +98,7 @@ impl Process {
             timers: Timers::default(),
             wall_offset: node.clock.wall_offset,
             working_folder: Vec::new(),
+            read_only_folders: BTreeMap::new(),
             pending_signals: 0,
             fault_action: SignalAction::default(),
             child_action: SignalAction::default(),

@@ -11,10 +11,10 @@ use crate::kernel::{self, Errno, FileStatus, FileType, Result, SEEK_CUR, SEEK_SE
 use crate::link::request_file;
 use crate::model::clock::split_time;
 use crate::model::listing;
-use crate::model::wire::FileRequest;
-use crate::numbers as nr;
+use crate::model::wire::{FileRequest, Identity, OTHER_DEVICE};
 use crate::paths::Place;
 use crate::state::with;
+use crate::{host, numbers as nr};
 
 const BLOCK_BYTES: u64 = 4_096;
 const SECTOR_BYTES: u64 = 512;
@@ -57,7 +57,10 @@ fn hide_machine(status: FileStatus) -> Result<[u64; 18]> {
 
     if !(is_regular && is_old) {
         let file = status.identity();
-        let [number, time] = request_file(FileRequest::Describe { file, is_regular })?.values;
+        let [number, time] = match status.kind() {
+            FileType::Folder => describe_folder(file)?,
+            _ => describe(file, is_regular)?,
+        };
 
         if number != 0 {
             words[..2].copy_from_slice(&[number >> 32, number & u64::from(u32::MAX)]);
@@ -76,6 +79,23 @@ fn hide_machine(status: FileStatus) -> Result<[u64; 18]> {
     words.copy_within(MODIFIED..MODIFIED + 2, ACCESSED);
     words.copy_within(MODIFIED..MODIFIED + 2, CHANGED);
     Ok(words)
+}
+
+fn describe(file: Identity, is_regular: bool) -> Result<[u64; 2]> {
+    request_file(FileRequest::Describe { file, is_regular }).map(|reply| reply.values)
+}
+
+/// Interpreters look at the same folders for each module that they load.
+fn describe_folder(folder: Identity) -> Result<[u64; 2]> {
+    if let Some(known) = with(|process| process.read_only_folders.get(&folder).copied()) {
+        return Ok(known);
+    }
+
+    let description @ [number, _] = describe(folder, false)?;
+    if host::is_simulated() && number >> 32 == OTHER_DEVICE {
+        with(|process| process.read_only_folders.insert(folder, description));
+    }
+    Ok(description)
 }
 
 /// Serves `statfs` and `fstatfs`.

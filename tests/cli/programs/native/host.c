@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <link.h>
 #include <netdb.h>
 #include <signal.h>
 #include <stdio.h>
@@ -205,6 +206,30 @@ static void rename_through_link(void) {
     sync();
 }
 
+static void watch_folders(void) {
+    struct stat own[2], other[2];
+    CHECK(stat(".", &own[0]) == 0 && stat("/usr", &other[0]) == 0);
+    CHECK(sleep(2) == 0 && creat("new", 0600) > 0);
+    CHECK(stat(".", &own[1]) == 0 && stat("/usr", &other[1]) == 0);
+
+    CHECK(own[1].st_mtime == own[0].st_mtime + 2);
+    CHECK(other[1].st_mtime == own[0].st_mtime && other[1].st_ino == other[0].st_ino);
+}
+
+// Returns 0 for all files but the library of atropos, which is loaded through `/proc`.
+static int find_library_size(struct dl_phdr_info *file, size_t size, void *unused) {
+    (void)size, (void)unused;
+
+    int end = 0;
+    for (int i = 0; i < file->dlpi_phnum; i++) {
+        const ElfW(Phdr) *segment = &file->dlpi_phdr[i];
+        if (segment->p_type == PT_LOAD) end = segment->p_vaddr + segment->p_memsz;
+    }
+    return strncmp(file->dlpi_name, "/proc/", 6) == 0 ? end : 0;
+}
+
+static void measure_library(void) { printf("%d bytes\n", dl_iterate_phdr(find_library_size, NULL)); }
+
 static void wait_for_shutdown(void) {
     int taken;
     sigset_t all;
@@ -224,6 +249,7 @@ static const struct {
     {"files", change_real_files}, {"serve", serve_locally}, {"call", call_locally},
     {"map", map_file},       {"stop", wait_for_shutdown}, {"daemon", leave_child},
     {"unmap", write_after_mapping}, {"rename", rename_through_link},
+    {"folders", watch_folders}, {"library", measure_library},
 };
 
 int main(int count, char **arguments) {

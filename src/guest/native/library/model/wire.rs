@@ -26,6 +26,9 @@ pub(crate) const OWN_FOLDER: &str = "/atropos";
 pub(crate) const PROGRAM_FOLDER: &str = "/atropos/program/_/_/_/_/_/_";
 pub(crate) const WORKING_FOLDER: &str = "/atropos/here/_/_/_/_/_/_";
 
+/// The device on which programs see the files that are not their own. No host can change them.
+pub(crate) const OTHER_DEVICE: u64 = 2;
+
 /// The bits of `poll` and `epoll`.
 pub(crate) mod events {
     pub(crate) const IN: u32 = 0x1;
@@ -161,6 +164,8 @@ declare_structs! {
         previews: Vec<(SocketId, Vec<u8>)>,
         /// The syncs with the numbers up to this one have ended.
         ended_syncs: u64,
+        /// False if `EndSync` would succeed for all of them, so that no process has to ask.
+        has_failed_syncs: bool,
     }
 }
 
