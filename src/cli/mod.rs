@@ -25,6 +25,7 @@ mod merge;
 mod new;
 mod output;
 mod placement;
+mod progress_bar;
 mod regressions;
 mod replay;
 mod results_folder;

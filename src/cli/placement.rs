@@ -7,7 +7,7 @@ use clap::{Args, value_parser};
 use indicatif::ProgressBar;
 use serde::Serialize;
 
-use super::sweep::create_progress_bar;
+use super::progress_bar::create_progress_bar;
 use super::{CommandContext, Result};
 use crate::base::pluralize;
 use crate::placement::{

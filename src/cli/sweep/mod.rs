@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 
 use super::execution::{FinishedRun, Verification};
+use super::progress_bar::create_progress_bar;
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
 use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
 use super::{
@@ -690,21 +691,4 @@ fn describe_save_error(
         pluralize(count, "seed was", "seeds were")
     )
     .into()
-}
-
-pub(super) fn create_progress_bar(count: Option<u64>, unit: &str, is_quiet: bool) -> ProgressBar {
-    if is_quiet {
-        return ProgressBar::hidden();
-    }
-
-    let template = match count {
-        Some(_) => {
-            format!("{{wide_bar}} {{pos}}/{{len}} {unit}  {{per_sec:1}}  {{msg}}  {{eta}} left")
-        }
-        None => format!("{{spinner}} {{pos}} {unit}  {{per_sec:1}}  {{msg}}"),
-    };
-
-    let style =
-        ProgressStyle::with_template(&template).unwrap_or_else(|_| ProgressStyle::default_bar());
-    ProgressBar::with_draw_target(count, ProgressDrawTarget::stderr()).with_style(style)
 }
