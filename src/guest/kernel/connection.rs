@@ -417,8 +417,15 @@ impl Connection {
             return Ok(false);
         }
 
+        // `TCP_USER_TIMEOUT` replaces the number of probes (`man 7 tcp`).
+        let user_timeout = SimDuration::from_ms(options.number(options::USER_TIMEOUT));
+        let gives_up = match user_timeout.is_zero() {
+            true => self.keepalive_probes >= options.number(options::KEEPALIVE_PROBES),
+            false => self.keepalive_probes > 0 && now.since(self.last_heard) >= user_timeout,
+        };
+
         self.keepalive_probes += 1;
-        match self.keepalive_probes > options.number(options::KEEPALIVE_PROBES) {
+        match gives_up {
             true => Err(Errno::TIMEDOUT),
             false => Ok(true),
         }

@@ -52,9 +52,7 @@ impl Options {
         if name.0 == IPV6 || [TYPE, ERROR, IS_LISTENING, PROTOCOL, DOMAIN].contains(&name) {
             return Err(Errno::NOPROTOOPT);
         }
-        if value.len() < count_bytes(name) {
-            return Err(Errno::INVAL);
-        }
+        check_value(name, &value)?;
 
         let number = read_integer(&value);
         let stored = match name {
@@ -62,9 +60,6 @@ impl Options {
                 .saturating_mul(2)
                 .clamp(BUFFER_SIZES[0], BUFFER_SIZES[1]),
             REUSE_ADDRESS | REUSE_PORT | KEEPALIVE | NO_DELAY => i32::from(number != 0),
-            KEEPALIVE_IDLE | KEEPALIVE_INTERVAL | KEEPALIVE_PROBES | SYN_RETRIES if number < 1 => {
-                return Err(Errno::INVAL);
-            }
             _ => number,
         };
 
@@ -123,6 +118,26 @@ impl Options {
             let [seconds, micros] = [0, 8].map(|start| read_integer(&time[start..]).max(0) as u64);
             (SimDuration::from_secs(seconds) + SimDuration::from_us(micros)).as_ns()
         })
+    }
+}
+
+fn check_value(name: OptionName, value: &[u8]) -> Result<(), Errno> {
+    if value.len() < count_bytes(name) {
+        return Err(Errno::INVAL);
+    }
+
+    let (field, range, error) = match name {
+        KEEPALIVE_IDLE | KEEPALIVE_INTERVAL => (value, 1..=32_767, Errno::INVAL),
+        KEEPALIVE_PROBES | SYN_RETRIES => (value, 1..=127, Errno::INVAL),
+        USER_TIMEOUT => (value, 0..=i32::MAX, Errno::INVAL),
+        // The microseconds of a `timeval`.
+        _ if TIMEOUTS.contains(&name) => (&value[8..], 0..=999_999, Errno::DOM),
+        _ => return Ok(()),
+    };
+
+    match range.contains(&read_integer(field)) {
+        true => Ok(()),
+        false => Err(error),
     }
 }
 

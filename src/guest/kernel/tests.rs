@@ -195,11 +195,15 @@ fn silent_peer_times_out_as_on_linux() {
         (options::KEEPALIVE_IDLE, 10),
         (options::KEEPALIVE_INTERVAL, 2),
     ];
-    let cases: [(&[_], &[u8], u64); 3] = [
+    let with_user_timeout = |ms| [&keepalive[..], &[(options::USER_TIMEOUT, ms)]].concat();
+
+    let cases: [(&[_], &[u8], u64); 5] = [
         // Linux documents 924.6 s for a round trip of 0.
         (&[], b"a", 926),
         (&[(options::USER_TIMEOUT, 5_000)], b"a", 5),
         (&keepalive, b"", 10 + 9 * 2 - 1),
+        (&with_user_timeout(1_000), b"", 10 + 2 - 1),
+        (&with_user_timeout(40_000), b"", 40 - 1),
     ];
 
     for (settings, bytes, seconds) in cases {

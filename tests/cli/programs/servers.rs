@@ -254,6 +254,18 @@ fn rename_survives_even_if_it_changes_its_own_path() {
 }
 
 #[test]
+fn ready_pipe_starves_no_socket() {
+    let (_, log) = run_processes(&HOST, "['{{ bin }} epoll']", "");
+    assert!(log.contains("passed\n"), "{log}");
+}
+
+#[test]
+fn bad_arguments_fail_at_once() {
+    let (_, log) = run_processes(&HOST, "['{{ bin }} errors']", "");
+    assert!(log.contains("passed\n"), "{log}");
+}
+
+#[test]
 fn only_own_folders_change_their_time() {
     let (_, log) = run_processes(&HOST, "['{{ bin }} folders']", "");
     assert!(log.contains("passed\n"), "{log}");

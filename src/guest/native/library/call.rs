@@ -72,7 +72,7 @@ impl Call {
         Pointer(self.arguments[index])
     }
 
-    /// Replaces flags or a timeout, or makes a pointer null.
+    /// Replaces flags or a timeout, selects a part of a buffer, or makes a pointer null.
     pub(crate) fn with(mut self, index: usize, value: usize) -> Self {
         self.arguments[index] = value;
         self

@@ -72,7 +72,12 @@ impl Descriptors {
         };
 
         let set = self.epoll_sets.entry(id).or_default();
+        set.is_starved = limit == 0;
         set.take_events(&self.sockets, limit)
+    }
+
+    pub(crate) fn has_starved_sockets(&self, descriptor: i32) -> bool {
+        matches!(self.find(descriptor), Some(Kind::Epoll(id)) if self.epoll_sets[&id].is_starved)
     }
 }
 

@@ -226,8 +226,12 @@ fn resize(descriptor: i32, size: u64) -> Result {
 
 /// Serves `fsync` and `fdatasync`.
 pub(crate) fn sync_file(call: &Call) -> Result {
-    let status = kernel::get_file_status(check_access(call.int(0))?)?;
+    let descriptor = check_access(call.int(0))?;
+    if kernel::get_status_flags(descriptor)? & kernel::O_PATH != 0 {
+        return Err(Errno::BADF);
+    }
 
+    let status = kernel::get_file_status(descriptor)?;
     match status.kind() {
         FileType::Regular | FileType::Folder => wait_for_sync(status.identity()),
         _ => Err(Errno::INVAL),

@@ -287,17 +287,44 @@ pub(crate) fn epoll_wait(call: &Call) -> Result {
 
     let descriptor = call.int(0);
     let kind = with(|process| process.find_kind(descriptor))?;
-    let ready = wait_until_ready(&mut [Interest::to_read(descriptor)], deadline)?;
+    if call.int(2) <= 0 {
+        return Err(Errno::INVAL);
+    }
 
-    // After a timeout, the kernel could only object to the arguments.
-    if ready == 0 && matches!(kind, Kind::Epoll(_)) && call.int(2) > 0 {
+    // Only the kernel can tell a wrong descriptor from a set that has outlasted `execve`.
+    if !matches!(kind, Kind::Epoll(_))
+        && let count @ 1.. = append_real_events(call, 0)?
+    {
+        return Ok(count);
+    }
+
+    if wait_until_ready(&mut [Interest::to_read(descriptor)], deadline)? == 0 {
         return Ok(0);
     }
 
-    let mut count = call.with_number(numbers::EPOLL_WAIT).with(3, 0).forward()?;
+    if with(|process| process.descriptors.has_starved_sockets(descriptor)) {
+        append_real_events(call, append_socket_events(call, 0)?)
+    } else {
+        append_socket_events(call, append_real_events(call, 0)?)
+    }
+}
+
+/// The buffer of `epoll_wait` has `count` events. Returns their new number.
+fn append_real_events(call: &Call, count: usize) -> Result {
+    let room = call.int(2) as usize - count;
+    if room == 0 {
+        return Ok(count);
+    }
+
+    let rest = call.pointer(1).add(count * size_of::<Event>());
+    let attempt = call.with_number(numbers::EPOLL_WAIT).with(3, 0);
+    Ok(count + attempt.with(1, rest.address()).with(2, room).forward()?)
+}
+
+fn append_socket_events(call: &Call, mut count: usize) -> Result {
     let room = call.int(2) as usize - count;
 
-    for event in with(|process| process.descriptors.take_socket_events(descriptor, room)) {
+    for event in with(|process| process.descriptors.take_socket_events(call.int(0), room)) {
         call.pointer(1)
             .add(count * size_of::<Event>())
             .write(event)?;

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <link.h>
 #include <netdb.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,6 +207,43 @@ static void rename_through_link(void) {
     sync();
 }
 
+// A pipe and a socket without a connection are always ready.
+static void share_short_buffer(void) {
+    int set = epoll_create1(0), ends[2];
+    CHECK(pipe(ends) == 0);
+
+    int members[] = {ends[1], open_socket()};
+    for (int i = 0; i < 2; i++) {
+        CHECK(epoll_ctl(set, EPOLL_CTL_ADD, members[i], &(struct epoll_event){EPOLLOUT, {.fd = i}}) == 0);
+    }
+
+    struct epoll_event events[3];
+    for (int i = 0; i < 5; i++) CHECK(epoll_wait(set, events, 1, -1) == 1 && events[0].data.fd == i % 2);
+    CHECK(epoll_wait(set, events, 3, -1) == 2 && events[0].data.fd == 1 && events[1].data.fd == 0);
+}
+
+static void make_bad_calls(void) {
+    int own = open_socket(), ends[2];
+    CHECK(pipe(ends) == 0);
+
+    struct epoll_event event;
+    volatile int no_room = 0;
+    FAILS(epoll_wait(epoll_create1(0), &event, no_room, -1), EINVAL);
+    FAILS(epoll_wait(ends[0], &event, 1, -1), EINVAL);
+    FAILS(fsync(open(".", O_PATH)), EBADF);
+
+    struct timeval timeout = {0, 1000000};
+    FAILS(setsockopt(own, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout), EDOM);
+    FAILS(setsockopt(own, IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){-1}, sizeof(int)), EINVAL);
+
+    const int maxima[][2] = {{TCP_KEEPIDLE, 32767}, {TCP_KEEPINTVL, 32767}, {TCP_KEEPCNT, 127}, {TCP_SYNCNT, 127}};
+    for (int i = 0; i < 4; i++) {
+        int name = maxima[i][0], most = maxima[i][1];
+        CHECK(setsockopt(own, IPPROTO_TCP, name, &most, sizeof(int)) == 0);
+        FAILS(setsockopt(own, IPPROTO_TCP, name, &(int){most + 1}, sizeof(int)), EINVAL);
+    }
+}
+
 static void watch_folders(void) {
     struct stat own[2], other[2];
     CHECK(stat(".", &own[0]) == 0 && stat("/usr", &other[0]) == 0);
@@ -250,6 +288,7 @@ static const struct {
     {"map", map_file},       {"stop", wait_for_shutdown}, {"daemon", leave_child},
     {"unmap", write_after_mapping}, {"rename", rename_through_link},
     {"folders", watch_folders}, {"library", measure_library},
+    {"epoll", share_short_buffer}, {"errors", make_bad_calls},
 };
 
 int main(int count, char **arguments) {

@@ -24,6 +24,8 @@ pub(crate) struct EpollSet {
     watches: Vec<Watch>,
     /// True if the set is in another one.
     pub(crate) is_nested: bool,
+    /// True if the real descriptors have left no room in the last buffer.
+    pub(crate) is_starved: bool,
 }
 
 struct Watch {

@@ -20,6 +20,7 @@ impl Errno {
     pub(crate) const NOSPC: Errno = Errno(28);
     pub(crate) const ROFS: Errno = Errno(30);
     pub(crate) const PIPE: Errno = Errno(32);
+    pub(crate) const DOM: Errno = Errno(33);
     pub(crate) const RANGE: Errno = Errno(34);
     pub(crate) const NOSYS: Errno = Errno(38);
     pub(crate) const NOTSOCK: Errno = Errno(88);
