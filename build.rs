@@ -70,8 +70,8 @@ fn compile_library(out: &Path) -> io::Result<()> {
 
 /// Extends the last segment with zeros. No flag does this in all linkers.
 ///
-/// The size of the library moves all later mappings of a program, and jemalloc seeds its timers with
-/// an address. So another compiler or one more function would otherwise give a seed another run.
+/// The size of the library moves all later mappings of a program, and the runs of Redis depend on
+/// addresses. So another compiler or one more function would otherwise give a seed another run.
 fn pad_library(path: &Path) -> io::Result<()> {
     // The fields of the file's header, and of a segment's header (`man 5 elf`).
     const E_PHOFF: Range<usize> = 32..40;
