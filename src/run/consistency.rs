@@ -5,8 +5,9 @@ use std::fmt;
 
 use super::cause::{classify_durability_violation, classify_level_violation};
 use super::convergence::Convergence;
+use super::execution::Execution;
 use super::isolation::check_isolation;
-use super::losses::LossAccount;
+use super::losses::{LossAccount, list_lost_operations};
 use super::outcome::{CheckResult, LINEARIZABILITY, Outcome};
 use super::trace::Watcher;
 use crate::base::pluralize;
@@ -23,6 +24,7 @@ pub(super) struct HistoryChecker<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) case: &'a CheckInput,
     pub(super) model: &'a SelectedModel,
+    pub(super) execution: &'a dyn Execution,
     pub(super) watcher: &'a mut dyn Watcher,
     /// Has the history and the lost writes. Receives the causes and the details of violations.
     pub(super) outcome: &'a mut Outcome,
@@ -90,9 +92,7 @@ impl<'a> HistoryChecker<'a> {
                 check_isolation(self.scenario, level, self.watcher, self.outcome)?
             }
             (ConsistencyPromise::Convergence, _) => convergence.report.clone(),
-            (ConsistencyPromise::Durability, Ok(model)) => {
-                check_durability(case, model, self.outcome.losses)
-            }
+            (ConsistencyPromise::Durability, Ok(model)) => self.check_durability(model),
             _ if !case.has_constraints => {
                 CheckReport::unknown("no completed operation constrains the order")
             }
@@ -150,6 +150,27 @@ impl<'a> HistoryChecker<'a> {
             kind: Some(writes.case.classify_impossible_result(first.index)),
             ..FirstViolation::of_impossible_operation(&original)
         })
+    }
+
+    /// A history cannot tell a stale read from a loss, but the surviving state can.
+    fn check_durability(&mut self, model: &Specification) -> CheckReport {
+        let case = self.case;
+        let mut found = Durability::from_proven_losses(case, model);
+
+        if found
+            .as_ref()
+            .is_ok_and(|found| found.verdict == Verdict::Invalid)
+            && let Some(lost) = list_lost_operations(self.execution, case.operations())
+        {
+            let is_lost = |operation| lost.binary_search(&operation).is_ok();
+            found = Durability::from_possible_losses(case, model, &is_lost);
+            self.outcome.private_mut().lost_operations = Some(lost);
+        }
+
+        match found {
+            Ok(found) => summarize_durability(found, case, self.outcome.losses),
+            Err(why) => CheckReport::unknown(why),
+        }
     }
 
     fn start_search(&mut self) -> LimitedSearch<'_> {
@@ -228,23 +249,17 @@ fn summarize_level(result: LevelResult, case: &CheckInput) -> CheckReport {
     })
 }
 
-/// The surviving state decides what the history leaves open. It cannot refute a loss that the
-/// history proves.
-fn check_durability(
+/// The surviving state also shows the losses that no client has read.
+fn summarize_durability(
+    found: Durability,
     case: &CheckInput,
-    model: &Specification,
     losses: Option<LossAccount>,
 ) -> CheckReport {
-    let found = match Durability::from_proven_losses(case, model) {
-        Ok(found) => found,
-        Err(why) => return CheckReport::unknown(why),
-    };
     let example = found.examples.first();
     let exact = losses.filter(|losses| losses.is_exact);
     let has_lost_writes = exact.is_some_and(|losses| losses.lost > 0);
 
     if found.verdict != Verdict::Invalid && !has_lost_writes {
-        // The history cannot tell a stale last read from a loss, but the surviving state can.
         let has_only_writes =
             || found.acknowledged > 0 && ReadEvidence::of_objects(case) == ReadEvidence::NoneTried;
         if exact.is_some() && (found.reads > 0 || has_only_writes()) {
@@ -267,13 +282,6 @@ fn check_durability(
         found.failed_seen.len(),
         found.unexpected.len()
     );
-
-    if proven[0] > lost {
-        detail += &format!(
-            "; clients saw {} disappear, some of which survive on other nodes",
-            pluralize(proven[0], "write", "writes")
-        );
-    }
 
     match example {
         Some(example) => detail += &format!("; {}", example.story),

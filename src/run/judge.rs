@@ -231,6 +231,7 @@ impl Judge<'_, '_> {
             scenario: self.scenario,
             case,
             model: &self.setup.model,
+            execution: self.execution,
             watcher: self.log.watcher,
             outcome,
         };

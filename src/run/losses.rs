@@ -66,6 +66,34 @@ impl LossAccount {
     }
 }
 
+/// Returns the indices of the lost writes and of the dirty reads in ascending order, if the surviving
+/// state is known.
+pub(super) fn list_lost_operations(
+    execution: &dyn Execution,
+    operations: &[HistoryOperation],
+) -> Option<Vec<usize>> {
+    if !execution.reports_survivors() {
+        return None;
+    }
+
+    let mut accesses = Accesses::of(operations)?;
+    for lineage in &find_survivors(execution, &accesses.list_keys(), Power::On)? {
+        accesses.mark_survivors(lineage);
+    }
+
+    let is_lost = |operation: &HistoryOperation| {
+        let value = match operation.f {
+            Function::Propose => &operation.output,
+            _ if operation.f.is_read() => &operation.output,
+            _ => find_written_value(operation)?,
+        };
+        let position = accesses.positions.get(&identify_write(operation, value)?)?;
+        Some(operation.outcome == Completion::Ok && !accesses.writes[*position].survives)
+    };
+    let indices = (0..operations.len()).filter(|index| is_lost(&operations[*index]) == Some(true));
+    Some(indices.collect())
+}
+
 /// After a violation, a node may be unable to restart from its disk. The result is then `None`.
 pub(super) fn find_survivors(
     execution: &dyn Execution,

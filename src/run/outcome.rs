@@ -128,6 +128,8 @@ pub struct PrivateOutcome {
     pub(crate) latency_parts: Option<super::RunLatencyParts>,
     /// Only the twin of a run has these figures.
     pub(super) baseline: Option<Box<Baseline>>,
+    /// The sorted indices of the lost writes and dirty reads, if `durability` has needed them.
+    pub(crate) lost_operations: Option<Vec<usize>>,
 }
 
 impl Deref for PrivateOutcome {

@@ -456,7 +456,11 @@ fn find_violation_of_run(
                 .examples
         }
         (ConsistencyPromise::Durability, Ok(model)) => {
-            Durability::measure_durability(case, model).ok()?.examples
+            let mut examples = Durability::measure_durability(case, model).ok()?.examples;
+            if let Some(lost) = &outcome.private().lost_operations {
+                examples.retain(|example| !is_about_surviving_write(example, lost, case));
+            }
+            examples
         }
         _ => Vec::new(),
     };
@@ -477,6 +481,16 @@ fn find_violation_of_run(
     })?;
 
     HistoryViolation::from_example(check.name, &example, case)
+}
+
+/// Such an example of `durability` begins with a write or a read of its value, and ends with a read
+/// that is only stale.
+fn is_about_surviving_write(example: &LevelViolation, lost: &[usize], case: &CheckInput) -> bool {
+    let [first, _] = example.operations[..] else {
+        return false;
+    };
+
+    case.operations()[first].outcome == Completion::Ok && lost.binary_search(&first).is_err()
 }
 
 impl PlacedOperation {

@@ -379,3 +379,21 @@ fn measures_are_reported_only_on_request() {
         run.err
     );
 }
+
+/// Only the clients of the isolated leader read, so the history alone looks like a rollback.
+#[test]
+#[cfg(feature = "arangodb")]
+fn stale_reads_are_no_lost_writes() {
+    let folder = Folder::new("stale");
+    let text = "extends = 'arangodb/leader-isolated'\nseed = 359\n\
+                clients = { keys = 1, reads = 0, think = '100ms' }";
+    folder.write("stale.toml", text);
+
+    let out = folder.atropos("run stale.toml --json").with(0).out;
+    let results: Value = serde_json::from_str(&out).unwrap();
+    let measures = &results["measures"];
+
+    assert!(measures["staleness"]["stale"].as_u64() > Some(100));
+    assert_eq!(results["losses"]["lost"], 0);
+    assert_eq!(measures["durability"]["lost"], 0);
+}

@@ -75,7 +75,7 @@ impl ProvenLosses {
             all: operations,
             names: SourceMap::EMPTY,
         };
-        Ok(Proof::of_registers(operations, spec)?.losses)
+        Ok(Proof::of_registers(operations, spec, &|_| true)?.losses)
     }
 }
 
@@ -87,8 +87,19 @@ impl Durability {
         case: &CheckInput,
         spec: &Specification,
     ) -> Result<Durability, String> {
+        Durability::from_possible_losses(case, spec, &|_| true)
+    }
+
+    /// `may_be_lost` is false for the index of a write that is known to survive, and of a read of
+    /// its value. A read that misses such a write is only stale.
+    pub(crate) fn from_possible_losses(
+        case: &CheckInput,
+        spec: &Specification,
+        may_be_lost: &dyn Fn(usize) -> bool,
+    ) -> Result<Durability, String> {
         let mut found = Durability::measure_durability(case, spec)?;
         if matches!(spec.model, ModelName::Set | ModelName::Counter) {
+            found.excuse_stale_last_read(may_be_lost);
             return Ok(found);
         }
 
@@ -100,7 +111,7 @@ impl Durability {
             losses,
             examples,
             has_stale_reads,
-        } = Proof::of_registers(operations, spec)?;
+        } = Proof::of_registers(operations, spec, may_be_lost)?;
 
         if losses.lost == found.lost && losses.dirty_reads == found.dirty {
             return Ok(found);
@@ -130,6 +141,20 @@ impl Durability {
 
         Ok(found)
     }
+
+    /// A read of a set or a counter returns many writes, so only all of them together excuse it.
+    fn excuse_stale_last_read(&mut self, may_be_lost: &dyn Fn(usize) -> bool) {
+        let has_only_losses =
+            !self.lost.is_empty() && self.failed_seen.is_empty() && self.unexpected.is_empty();
+
+        if has_only_losses && !self.lost.iter().any(|write| may_be_lost(*write)) {
+            self.lost.clear();
+            self.dirty.clear();
+            self.examples.clear();
+            self.verdict = Verdict::Unknown;
+            self.note = Some("the last read is stale".to_owned());
+        }
+    }
 }
 
 #[derive(Default)]
@@ -143,6 +168,7 @@ impl Proof {
     fn of_registers(
         operations: HistoryOperations<'_>,
         spec: &Specification,
+        may_be_lost: &dyn Fn(usize) -> bool,
     ) -> Result<Proof, String> {
         let accesses = KeyAccesses::new(operations, spec)?;
         let timelines = Timelines::new(&accesses).each;
@@ -170,7 +196,7 @@ impl Proof {
         };
         for register in &registers {
             let witnesses = register.find_witnesses(is_witness);
-            proof.add_rollbacks(register.timeline, &witnesses, operations);
+            proof.add_rollbacks(register.timeline, &witnesses, operations, may_be_lost);
         }
 
         let failed_reads = accesses
@@ -199,6 +225,7 @@ impl Proof {
         timeline: &Timeline,
         witnesses: &[Option<u32>],
         operations: HistoryOperations<'_>,
+        may_be_lost: &dyn Fn(usize) -> bool,
     ) {
         for (version, witness) in timeline.versions.iter().zip(witnesses) {
             if version.acknowledged == NEVER {
@@ -207,7 +234,9 @@ impl Proof {
 
             self.losses.acknowledged += 1;
 
-            let Some(witness) = *witness else { continue };
+            let Some(witness) = witness.filter(|_| may_be_lost(version.operation as usize)) else {
+                continue;
+            };
             self.losses.lost.push(version.operation as usize);
 
             if self.losses.lost.len() <= EXAMPLES {
@@ -224,7 +253,7 @@ impl Proof {
         }
 
         for read in &timeline.reads {
-            if !operations[read.operation].f.is_read() {
+            if !operations[read.operation].f.is_read() || !may_be_lost(read.operation as usize) {
                 continue;
             }
             let Some(witness) = witnesses[read.version as usize] else {
