@@ -164,6 +164,10 @@ impl<'a> Explanation<'a> {
             explanation.explain_provenance(topic, reporter);
         }
 
+        if outcome.program.is_some() {
+            explanation.name_erasing_fault(outcome.find_workload_violation());
+        }
+
         if is_of_calm_phase(check) {
             explanation.list_final_messages();
         }

@@ -18,8 +18,8 @@ pub(super) struct FaultPeriodRecorder {
     unreachable: Vec<Vec<NodeId>>,
     /// The texts of the periods name nodes with these roles.
     pub(super) roles: NodeRoles,
-    /// The nodes whose process a `kill` or a `shutdown` is about to end.
-    exiting: Vec<NodeId>,
+    /// The nodes whose process a `kill` or a `shutdown` is about to end, with that kind of fault.
+    exiting: Vec<(NodeId, &'static str)>,
 }
 
 impl FaultPeriodRecorder {
@@ -37,15 +37,21 @@ impl FaultPeriodRecorder {
                 };
 
                 let name = self.roles.name_by_id_and_role(node);
-                let text = if self.exiting.contains(&node) && writes_lost == 0 {
+                let exiting = self.exiting.iter().rfind(|(other, _)| *other == node);
+                let exit = exiting.map(|(_, kind)| *kind).filter(|_| writes_lost == 0);
+                let text = if exit.is_some() {
                     format!("end of the process of {name}")
                 } else {
                     format!("crash of {name}{lost}")
                 };
+
                 self.begin("crash", now, None, &[node], text);
+                if let Some(begun) = self.periods.last_mut() {
+                    begun.exit = exit;
+                }
             }
             RunDetail::Started { node } => {
-                self.exiting.retain(|other| *other != node);
+                self.exiting.retain(|(other, _)| *other != node);
                 self.end(now, |fault| {
                     fault.kind == "crash" && fault.lanes == [node.index()]
                 });
@@ -127,7 +133,10 @@ impl FaultPeriodRecorder {
             | TargetedMessages(_)
             | Hold(_)
             | Heal => return,
-            Kill(_) | Shutdown(_) => return self.exiting.extend(targets),
+            Kill(_) | Shutdown(_) => {
+                let exits = targets.iter().map(|node| (*node, action.kind()));
+                return self.exiting.extend(exits);
+            }
             Clock {
                 change: ClockChange::Ahead(_) | ClockChange::Back(_),
                 ..
@@ -183,6 +192,7 @@ impl FaultPeriodRecorder {
                 lanes: Vec::new(),
                 link: Some(link),
                 link_ends: None,
+                exit: None,
                 text,
             }),
         }
@@ -204,6 +214,7 @@ impl FaultPeriodRecorder {
             lanes: nodes.iter().map(|node| node.index()).collect(),
             link: None,
             link_ends: None,
+            exit: None,
             text,
         });
     }

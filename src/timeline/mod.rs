@@ -31,6 +31,7 @@ mod debug_text;
 mod deeds;
 mod differences;
 mod divergence;
+mod erasures;
 mod explanation;
 mod fault_periods;
 mod operations;

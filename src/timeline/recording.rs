@@ -149,6 +149,8 @@ pub(super) struct FaultPeriod {
     pub(super) link: Option<LinkId>,
     /// The senders and the receivers of a fault of links. An empty list selects all nodes.
     pub(super) link_ends: Option<[Vec<usize>; 2]>,
+    /// `kill` or `shutdown`, if such a fault has ended only the process of a crashed node.
+    pub(super) exit: Option<&'static str>,
     pub(super) text: String,
 }
 

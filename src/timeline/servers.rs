@@ -16,7 +16,7 @@ const MAX_LOSSES: usize = 6;
 
 impl Recording {
     /// Returns the last data that the client of `operation` has received while it was open.
-    fn find_answer(&self, operation: &PlacedOperation) -> Option<(usize, &Message)> {
+    pub(super) fn find_answer(&self, operation: &PlacedOperation) -> Option<(usize, &Message)> {
         self.messages.iter().enumerate().rfind(|(_, message)| {
             message.to == operation.lane
                 && is_delivered_data(message)

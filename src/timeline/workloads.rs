@@ -49,17 +49,14 @@ impl Explanation<'_> {
         recording: &Recording,
         operations: &Operations,
     ) -> Option<()> {
-        let is_lost = violation.kind == WorkloadAnomaly::Lost.name();
-        let Some(Value::Int(element)) = violation.value.as_ref().filter(|_| is_lost) else {
-            return None;
-        };
+        let element = find_lost_element(violation)?;
 
         let read = operations.find_by_source(operations.violation.as_ref()?.impossible)?;
         let (_, response) = recording.find_received_message(operations.list[read].return_step?)?;
         let node = response.from;
         let name = recording.label_lane(node);
 
-        let carriers = list_carriers(recording, node, *element)?;
+        let carriers = list_carriers(recording, node, element)?;
         let is_handled = |index: &usize| {
             matches!(
                 recording.messages[*index].delivery,
@@ -121,9 +118,22 @@ impl Explanation<'_> {
     }
 }
 
+pub(super) fn find_lost_element(violation: &WorkloadViolation) -> Option<i64> {
+    match violation.value {
+        Some(Value::Int(element)) if violation.kind == WorkloadAnomaly::Lost.name() => {
+            Some(element)
+        }
+        _ => None,
+    }
+}
+
 /// Returns the messages to `node` that contain `element`, or `None` if the recording has only a part
 /// of the messages or of their content.
-fn list_carriers(recording: &Recording, node: usize, element: i64) -> Option<Vec<usize>> {
+pub(super) fn list_carriers(
+    recording: &Recording,
+    node: usize,
+    element: i64,
+) -> Option<Vec<usize>> {
     if recording.is_truncated || recording.period.start.as_ns() > 0 {
         return None;
     }

@@ -43,6 +43,60 @@ struct Message<'h> {
     polled: Option<usize>,
 }
 
+/// The completions of the successful polls that were the last chance to return a message.
+#[derive(Default)]
+pub(super) struct LastPolls<'h> {
+    /// Only the polls of clients to which the key was assigned.
+    by_key: BTreeMap<&'h Key, usize>,
+    of_all: Option<usize>,
+}
+
+impl<'h> LastPolls<'h> {
+    pub(super) fn find(actions: &'h [(&HistoryOperation, Action<'h>)]) -> Self {
+        let mut polls = LastPolls::default();
+        let mut clients: BTreeMap<u64, (&[Key], Option<usize>)> = BTreeMap::new();
+
+        for (operation, action) in actions {
+            let Some(event) = find_ok_event(operation) else {
+                continue;
+            };
+
+            match action {
+                Action::Assign(keys) => {
+                    let earlier = clients.insert(operation.process, (keys, None));
+                    polls.add_assignment(earlier.unwrap_or_default());
+                }
+                Action::Poll(_) => {
+                    clients.entry(operation.process).or_default().1 = Some(event);
+                    polls.of_all = polls.of_all.max(Some(event));
+                }
+                Action::Send { .. } | Action::Crash => {}
+            }
+        }
+
+        for assignment in clients.into_values() {
+            polls.add_assignment(assignment);
+        }
+        polls
+    }
+
+    fn add_assignment(&mut self, (keys, last_poll): (&'h [Key], Option<usize>)) {
+        let Some(poll) = last_poll else {
+            return;
+        };
+
+        for key in keys {
+            let last = self.by_key.entry(key).or_default();
+            *last = poll.max(*last);
+        }
+    }
+
+    fn find_after(&self, key: &Key, event: usize) -> Option<usize> {
+        let candidates = [self.by_key.get(key).copied(), self.of_all];
+        candidates.into_iter().flatten().find(|poll| *poll > event)
+    }
+}
+
 impl<'h> Logs<'h> {
     /// Records conflicts between offsets in `findings`. Fails if a message is sent to a key twice.
     pub(super) fn reconstruct(
@@ -83,11 +137,16 @@ impl<'h> Logs<'h> {
     }
 
     /// Finds the messages that a poll must not return, and those that some poll must return.
-    pub(super) fn check_messages(&self, reads: ReadEvidence, findings: &mut Findings) {
+    pub(super) fn check_messages(
+        &self,
+        reads: ReadEvidence,
+        polls: &LastPolls,
+        findings: &mut Findings,
+    ) {
         for (key, log) in &self.by_key {
             log.find_illegal_messages(key, findings);
             if reads == ReadEvidence::SomeSucceeded {
-                log.find_missing_messages(key, findings);
+                log.find_missing_messages(key, polls, findings);
             }
         }
     }
@@ -235,7 +294,7 @@ impl<'h> Log<'h> {
         }
     }
 
-    fn find_missing_messages(&self, key: &Key, findings: &mut Findings) {
+    fn find_missing_messages(&self, key: &Key, polls: &LastPolls, findings: &mut Findings) {
         let last_polled = self
             .messages
             .values()
@@ -266,7 +325,11 @@ impl<'h> Log<'h> {
                     );
                     findings.focus_on_log(WorkloadAnomaly::LostWrite, key.name(), &[last]);
                 }
-                _ => findings.record(WorkloadAnomaly::Unseen, value, &[send.event], describe),
+                _ => {
+                    let poll = polls.find_after(key, send.event);
+                    let events = [send.event, poll.unwrap_or(send.event)];
+                    findings.record(WorkloadAnomaly::Unseen, value, &events, describe);
+                }
             }
         }
     }

@@ -12,7 +12,7 @@ mod input;
 mod log;
 
 use self::input::Action;
-use self::log::Logs;
+use self::log::{LastPolls, Logs};
 use super::checker::KAFKA;
 use super::findings::Findings;
 use super::{ACKNOWLEDGED, LOST_ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport};
@@ -31,7 +31,7 @@ pub(super) fn check(
     let mut findings = Findings::default();
     let logs = Logs::reconstruct(history, &actions, &mut findings)?;
     let reads = KAFKA.weigh_reads(operations);
-    logs.check_messages(reads, &mut findings);
+    logs.check_messages(reads, &LastPolls::find(&actions), &mut findings);
     clients::check(&actions, &logs, &mut findings);
 
     let polled = logs.count_polled_messages();

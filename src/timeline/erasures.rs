@@ -1,0 +1,141 @@
+//! Names the fault that has erased what a program or a real server had acknowledged or received.
+//!
+//! Such a node describes no state, so the evidence is the order of events: the node knew something,
+//! its process ended, and a later operation contradicts what it knew.
+
+use super::explanation::{Explanation, Subject, format_time};
+use super::operations::PlacedOperation;
+use super::recording::{Delivery, FaultPeriod, Message};
+use super::workloads::{find_lost_element, list_carriers};
+use crate::base::SimTime;
+use crate::check::workloads::{WorkloadAnomaly, WorkloadViolation};
+use crate::history::Completion;
+
+/// The node of `lane` has known a part of the violation since `time`.
+struct Knowledge {
+    lane: usize,
+    time: SimTime,
+    /// Follows "had", as in `received the value 3`.
+    deed: String,
+}
+
+impl<'a> Explanation<'a> {
+    pub(super) fn name_erasing_fault(
+        &mut self,
+        violation: Option<&WorkloadViolation>,
+    ) -> Option<()> {
+        let recording = self.recording;
+        let known = self.list_knowledge(violation);
+
+        let own = known.iter().find_map(|one| {
+            let crash = self.find_crash(one.time, |lane| lane == one.lane)?;
+            Some((one, crash))
+        });
+
+        // A node can answer for data that only another node stores.
+        let is_loss = violation.is_some_and(|violation| violation.is_eventual);
+        let (knowledge, fault) = own.or_else(|| {
+            let one = known.last().filter(|_| is_loss)?;
+            Some((one, self.find_crash(one.time, |_| true)?))
+        })?;
+
+        let (lane, at) = (fault.lanes[0], fault.period.start);
+        let erased = match fault.exit {
+            Some(_) => "the memory",
+            None => "the memory and the unsynced writes",
+        };
+        let text = format!(
+            "At {}, a {} erased {erased} of {}. Before that, {} had {} at {}.",
+            format_time(at),
+            fault.exit.unwrap_or(fault.kind),
+            recording.label_lane(lane),
+            recording.label_lane(knowledge.lane),
+            knowledge.deed,
+            format_time(knowledge.time)
+        );
+
+        let mut steps = recording.steps.iter();
+        let step = steps.position(|step| (step.time, step.lane, step.kind) == (at, lane, "crash"));
+        self.add(0, text, step.map(Subject::Step));
+        Some(())
+    }
+
+    /// The strongest evidence comes first.
+    fn list_knowledge(&self, violation: Option<&WorkloadViolation>) -> Vec<Knowledge> {
+        let all = &self.operations.list;
+        let mut known = Vec::new();
+        known.extend(violation.and_then(|violation| self.find_last_receipt(violation)));
+
+        // A wrong sum does not say which add it lacks.
+        if violation.is_some_and(|violation| violation.kind == WorkloadAnomaly::WrongCount.name()) {
+            let is_add = |one: &&PlacedOperation| one.written.is_some_and(|delta| delta != 0);
+            let mut adds = all
+                .iter()
+                .filter(is_add)
+                .filter_map(|add| self.find_knowledge(add));
+            let mut lanes = Vec::new();
+
+            while let Some(add) = adds.find(|add| !lanes.contains(&add.lane)) {
+                lanes.push(add.lane);
+                known.push(add);
+            }
+            return known;
+        }
+
+        let listed = self.listed_operations.iter().map(|index| &all[*index]);
+        let earlier = listed.filter(|operation| operation.end < self.failed_at);
+        known.extend(earlier.filter_map(|operation| self.find_knowledge(operation)));
+        known
+    }
+
+    fn find_knowledge(&self, operation: &PlacedOperation) -> Option<Knowledge> {
+        let response = self.find_response(operation)?;
+
+        (operation.outcome == Completion::Ok).then(|| Knowledge {
+            lane: response.from,
+            time: response.sent,
+            deed: format!("answered `{}`", operation.call),
+        })
+    }
+
+    /// Finds the last message that brought a lost element to the node whose read lacks it.
+    fn find_last_receipt(&self, violation: &WorkloadViolation) -> Option<Knowledge> {
+        let (recording, operations) = (self.recording, self.operations);
+        let element = find_lost_element(violation).filter(|_| !recording.has_servers)?;
+        let read = operations.find_by_source(operations.violation.as_ref()?.impossible)?;
+        let lane = self.find_response(&operations.list[read])?.from;
+
+        let carriers = list_carriers(recording, lane, element)?;
+        let mut carriers = carriers.iter().map(|index| &recording.messages[*index]);
+        let last =
+            carriers.rfind(|message| matches!(message.delivery, Delivery::Handled { .. }))?;
+
+        Some(Knowledge {
+            lane,
+            time: last.ended,
+            deed: format!("received the value {element}"),
+        })
+    }
+
+    fn find_response(&self, operation: &PlacedOperation) -> Option<&'a Message> {
+        let recording = self.recording;
+        let (_, response) = match recording.has_servers {
+            true => recording.find_answer(operation)?,
+            false => recording.find_received_message(operation.return_step?)?,
+        };
+        Some(response)
+    }
+
+    /// Returns the first end of a process on a selected lane, from `since` to the failure.
+    fn find_crash(
+        &self,
+        since: SimTime,
+        selects: impl Fn(usize) -> bool,
+    ) -> Option<&'a FaultPeriod> {
+        self.recording.faults.iter().find(|fault| {
+            let at = fault.period.start;
+            let is_between = since <= at && Some(at) <= self.failed_at;
+            fault.kind == "crash" && is_between && selects(fault.lanes[0])
+        })
+    }
+}
