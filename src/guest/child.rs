@@ -12,11 +12,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::process::Signal;
 
 use super::kernel::KernelLink;
 use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN};
 use super::native::Greeting;
-use super::process_group::{EXIT_TIMEOUT, Pipes, ProcessGroup};
+use super::process_group::{End, Pipes, ProcessGroup};
 use super::scratch::ScratchFolder;
 use super::{Guest, GuestFailure, Output, Turn};
 use crate::base::SimDuration;
@@ -26,6 +27,8 @@ const POLL_INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 50_000_000,
 };
+/// A process closes its stdout shortly before it has an exit code.
+const PAUSE_BEFORE_EXIT: Duration = Duration::from_millis(1);
 const CHUNK_BYTES: usize = 64 << 10;
 
 static INTERRUPTS: AtomicU64 = AtomicU64::new(0);
@@ -56,9 +59,18 @@ pub(super) struct ChildGuest {
     stderr: Inbound,
     unsent: Vec<u8>,
     turn_timeout: SimDuration,
+    exit_code: Option<i32>,
+    /// Otherwise a SIGKILL comes from outside the simulation.
+    has_sent_kill: bool,
     /// Both come after `process`, so that their folder is removed after the processes have ended.
     native: Option<(Greeting, KernelLink)>,
     _scratch: Option<ScratchFolder>,
+}
+
+/// Ends a wait in real time, also at an interrupt. No violation may follow from it.
+struct Deadline {
+    end: Instant,
+    interrupts: u64,
 }
 
 /// A pipe from the child, with the bytes that are not yet taken as lines.
@@ -132,14 +144,16 @@ impl ChildGuest {
                 LaunchKind::Plain | LaunchKind::Forked => None,
             },
             turn_timeout,
+            exit_code: None,
+            has_sent_kill: false,
             _scratch: scratch,
         })
     }
 
     fn exchange_lines(&mut self, output: &mut Vec<Output>) -> Result<Option<u64>, GuestFailure> {
-        let deadline = Instant::now() + Duration::from_nanos(self.turn_timeout.as_ns());
-        let interrupts = INTERRUPTS.load(Ordering::Relaxed);
+        let deadline = Deadline::after(self.turn_timeout);
         let mut received_bytes = 0;
+        let is_flood = |lines, bytes| lines > MAX_LINES_PER_TURN || bytes > MAX_BYTES_PER_TURN;
 
         loop {
             while let Some(line) = self.stdout.take_line() {
@@ -158,27 +172,66 @@ impl ChildGuest {
                 }
 
                 match Line::parse(&line) {
+                    // The real time decides whether this line comes in the same read as the excess.
+                    Some(Line::Idle(_)) if is_flood(output.len(), received_bytes) => {
+                        return Err(GuestFailure::Flood);
+                    }
                     Some(Line::Idle(deadline)) => return Ok(deadline),
                     Some(Line::Output(line)) => output.push(line),
+                    Some(Line::Refused(reason)) => return Err(GuestFailure::Refused(reason)),
+                    Some(Line::SendsKill) => self.has_sent_kill = true,
+                    Some(Line::ChildKilled) if self.has_sent_kill => {}
+                    Some(Line::ChildKilled) => return Err(describe_foreign_kill()),
                     None => return Err(GuestFailure::UnknownLine(line)),
                 }
             }
 
             self.send_input();
 
-            if self.stdout.is_closed {
-                return Err(GuestFailure::Ended(self.process.describe_end()));
-            }
-            if output.len() > MAX_LINES_PER_TURN || received_bytes > MAX_BYTES_PER_TURN {
+            if is_flood(output.len(), received_bytes) {
                 return Err(GuestFailure::Flood);
             }
-            if Instant::now() > deadline || INTERRUPTS.load(Ordering::Relaxed) != interrupts {
-                let limit = format!("{} of real time (`turn_timeout`)", self.turn_timeout);
-                return Err(GuestFailure::NeverIdle(limit));
+            if self.stdout.is_closed {
+                return Err(self.wait_for_end(&deadline));
+            }
+            if deadline.has_passed() {
+                return Err(GuestFailure::TimedOut(self.turn_timeout));
             }
 
             received_bytes += self.wait_for_output();
         }
+    }
+
+    fn wait_for_end(&mut self, deadline: &Deadline) -> GuestFailure {
+        loop {
+            match self.process.find_end() {
+                Some(End::Exit(code)) => {
+                    self.exit_code = Some(code);
+                    return GuestFailure::Ended(format!("exited with the code {code}"));
+                }
+                Some(End::Signal(signal)) => return self.describe_signal(signal),
+                None if deadline.has_passed() => {
+                    return GuestFailure::Refused(format!(
+                        "closed its stdout, but did not end within {} of real time: keep stdout \
+                         open, or raise `turn_timeout`",
+                        self.turn_timeout
+                    ));
+                }
+                None => std::thread::sleep(PAUSE_BEFORE_EXIT),
+            }
+        }
+    }
+
+    fn describe_signal(&self, signal: i32) -> GuestFailure {
+        if signal == Signal::KILL.as_raw() && !self.has_sent_kill {
+            return describe_foreign_kill();
+        }
+        if signal == Signal::XCPU.as_raw() {
+            let reason = "has used up the processor time of a process: raise `ulimit -t`";
+            return GuestFailure::Refused(reason.to_owned());
+        }
+
+        GuestFailure::Ended(format!("was killed by the signal {signal}"))
     }
 
     fn send_input(&mut self) {
@@ -209,7 +262,7 @@ impl ChildGuest {
         let has_errors = pipes.get(1).is_some_and(|pipe| !pipe.revents().is_empty());
 
         // If a signal kills the first process of a native program, the others keep stdout open.
-        if is_silent && self.native.is_some() && self.process.has_ended() {
+        if is_silent && self.native.is_some() && self.process.find_end().is_some() {
             let count = self.stdout.receive();
             self.stdout.is_closed = count == 0;
             return count;
@@ -240,7 +293,7 @@ impl Guest for ChildGuest {
 
         let mut result = self.exchange_lines(output);
         if let Some((greeting, _)) = &mut self.native {
-            result = result.map_err(|failure| greeting.explain(failure, self.process.exit_code));
+            result = result.map_err(|failure| greeting.explain(failure, self.exit_code));
             greeting.end_turn();
         }
 
@@ -258,27 +311,56 @@ impl Guest for ChildGuest {
     }
 
     fn exit_code(&self) -> Option<i32> {
-        self.process.exit_code
+        self.exit_code
     }
-}
 
-/// The next program on the host must find the locks of all these processes free.
-impl Drop for ChildGuest {
-    fn drop(&mut self) {
+    /// The next program on the host must find the locks of all these processes free.
+    fn kill(&mut self) -> Result<(), GuestFailure> {
         if self.native.is_none() {
-            return;
+            return Ok(());
         }
 
         self.process.kill();
-        let deadline = Instant::now() + EXIT_TIMEOUT;
+        let deadline = Deadline::after(self.turn_timeout);
 
-        while !self.stdout.is_closed && Instant::now() < deadline {
+        while !self.stdout.is_closed {
+            if deadline.has_passed() {
+                self.stdout.is_closed = true;
+                return Err(GuestFailure::Refused(format!(
+                    "did not end within {} of real time after atropos had killed it: raise \
+                     `turn_timeout`",
+                    self.turn_timeout
+                )));
+            }
+
             let _ = poll(
                 &mut [PollFd::new(&self.stdout.pipe, PollFlags::IN)],
                 Some(&POLL_INTERVAL),
             );
             self.stdout.receive();
         }
+
+        Ok(())
+    }
+}
+
+impl Drop for ChildGuest {
+    fn drop(&mut self) {
+        // Only the programs of a host share files, and a host calls `kill` itself.
+        let _ = self.kill();
+    }
+}
+
+impl Deadline {
+    fn after(timeout: SimDuration) -> Self {
+        Deadline {
+            end: Instant::now() + Duration::from_nanos(timeout.as_ns()),
+            interrupts: INTERRUPTS.load(Ordering::Relaxed),
+        }
+    }
+
+    fn has_passed(&self) -> bool {
+        Instant::now() > self.end || INTERRUPTS.load(Ordering::Relaxed) != self.interrupts
     }
 }
 
@@ -333,6 +415,12 @@ impl Inbound {
             self.bytes.push(b'\n');
         }
     }
+}
+
+fn describe_foreign_kill() -> GuestFailure {
+    let reason = "lost a process to a SIGKILL from outside the simulation, as when the machine runs \
+        out of memory: use fewer threads or nodes, or look for a leak";
+    GuestFailure::Refused(reason.to_owned())
 }
 
 fn convert_to_text(line: &[u8]) -> String {

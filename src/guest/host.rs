@@ -316,14 +316,16 @@ impl Host {
     }
 
     fn kill(&mut self, index: ProgramIndex) {
-        if self
-            .programs
-            .get_mut(index)
-            .and_then(Option::take)
-            .is_some()
-        {
-            self.kernel.borrow_mut().end_program(index);
+        let Some(mut program) = self.programs.get_mut(index).and_then(Option::take) else {
+            return;
+        };
+
+        if let Err(failure) = program.guest.kill() {
+            self.events.push(HostEvent::Ended(index, failure, None));
         }
+        drop(program);
+
+        self.kernel.borrow_mut().end_program(index);
     }
 
     fn collect_events_of_kernel(&mut self) {

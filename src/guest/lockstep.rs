@@ -35,6 +35,11 @@ pub(crate) trait Guest {
     fn exit_code(&self) -> Option<i32> {
         None
     }
+
+    /// Ends the program as dropping does, and fails if one of its processes is left.
+    fn kill(&mut self) -> Result<(), GuestFailure> {
+        Ok(())
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -78,6 +83,8 @@ pub(crate) enum Output {
     /// The term in which the node leads, or `None` if it has stopped leading.
     Leads(Option<u64>),
     Observe(String),
+    /// True from the first turn that ends with output in the buffer of stdout, or with an open line.
+    Unflushed(bool),
     Moment {
         name: String,
         peer: Option<String>,
@@ -96,8 +103,8 @@ pub(crate) enum GuestFailure {
     Ended(String),
     /// As `Ended`, but a native program has exited before it has read any input.
     EndedUnread(String),
-    /// The text names the exceeded limit, as in `10s of real time`.
-    NeverIdle(String),
+    /// A turn has taken this real time. A busy machine can be the only reason.
+    TimedOut(SimDuration),
     /// A turn exceeded [`MAX_LINES_PER_TURN`] or [`MAX_BYTES_PER_TURN`].
     Flood,
     /// A line that the lock-step protocol does not have.
@@ -110,7 +117,7 @@ impl GuestFailure {
     pub(crate) fn has_complete_output(&self) -> bool {
         !matches!(
             self,
-            GuestFailure::NeverIdle(_) | GuestFailure::Flood | GuestFailure::Refused(_)
+            GuestFailure::TimedOut(_) | GuestFailure::Flood | GuestFailure::Refused(_)
         )
     }
 
@@ -118,7 +125,7 @@ impl GuestFailure {
     pub(crate) fn is_usage_error(&self) -> bool {
         matches!(
             self,
-            GuestFailure::CannotStart(_) | GuestFailure::Refused(_)
+            GuestFailure::CannotStart(_) | GuestFailure::Refused(_) | GuestFailure::TimedOut(_)
         )
     }
 }
@@ -130,9 +137,11 @@ impl fmt::Display for GuestFailure {
             GuestFailure::CannotStart(why) => write!(f, "cannot start: {why}"),
             GuestFailure::Ended(text) | GuestFailure::Refused(text) => f.write_str(text),
             GuestFailure::EndedUnread(how) => write!(f, "{how} before it had read any input"),
-            GuestFailure::NeverIdle(limit) => write!(
+            GuestFailure::TimedOut(limit) => write!(
                 f,
-                "did not wait for input or for a timer within {limit}; it may be in an endless loop"
+                "did not wait for input or for a timer within {limit} of real time. If it computes \
+                 for long or the machine is busy, raise `turn_timeout`. If it spins, let the loop \
+                 yield or sleep. Otherwise the loop is endless"
             ),
             GuestFailure::Flood => write!(
                 f,
@@ -183,6 +192,12 @@ pub(super) enum Line {
     Output(Output),
     /// Ends the turn, with the deadline of the next one.
     Idle(Option<u64>),
+    /// The runner cannot continue. The reason follows the name of the node.
+    Refused(String),
+    /// The program sends SIGKILL to one of its own processes.
+    SendsKill,
+    /// SIGKILL has ended a process that the program has started.
+    ChildKilled,
 }
 
 impl Line {
@@ -191,6 +206,11 @@ impl Line {
         let output = match (word, rest) {
             ("idle", "") => return Some(Line::Idle(None)),
             ("idle", deadline) => return Some(Line::Idle(Some(deadline.parse().ok()?))),
+            ("refused", reason) => return Some(Line::Refused(reason.to_owned())),
+            ("kills", "") => return Some(Line::SendsKill),
+            ("killed", "") => return Some(Line::ChildKilled),
+            ("unflushed", "") => Output::Unflushed(true),
+            ("flushed", "") => Output::Unflushed(false),
             ("send", message) => Output::Send(message.to_owned()),
             ("log", text) => Output::Log(text.to_owned()),
             ("write", record) => Output::Write(record.to_owned()),

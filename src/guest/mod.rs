@@ -11,7 +11,7 @@
 //! * `wasm` runs a WebAssembly module.
 //!
 //! Below layer 9, only this folder uses files, processes and the real time. The real time only ends
-//! a turn that never ends by itself.
+//! a turn that never ends by itself, which is a usage error and never a violation.
 
 #[cfg(unix)]
 mod child;

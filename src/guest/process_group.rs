@@ -1,16 +1,10 @@
 //! A child and all processes that it has started.
-#![expect(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "a process ends in real time"
-)]
 
 use std::io::{self, PipeReader, PipeWriter};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command};
 use std::sync::Once;
-use std::time::{Duration, Instant};
 
 use rustix::io::ioctl_fionbio;
 use rustix::process::{
@@ -18,14 +12,9 @@ use rustix::process::{
     setrlimit, waitid,
 };
 
-/// A process closes its stdout shortly before it has an exit code.
-pub(super) const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// Dropping the group kills its processes.
 pub(super) struct ProcessGroup {
     leader: Box<dyn Leader>,
-    /// Set by `describe_end`.
-    pub(super) exit_code: Option<i32>,
     #[cfg(target_os = "linux")]
     lifeline: Option<super::lifeline::Lifeline>,
     #[cfg(target_os = "linux")]
@@ -91,7 +80,6 @@ impl ProcessGroup {
         #[cfg_attr(not(target_os = "linux"), expect(unused_mut))]
         let mut group = ProcessGroup {
             leader,
-            exit_code: None,
             #[cfg(target_os = "linux")]
             lifeline: None,
             #[cfg(target_os = "linux")]
@@ -114,31 +102,14 @@ impl ProcessGroup {
         }
     }
 
-    pub(super) fn has_ended(&self) -> bool {
-        self.leader.find_end().is_some()
+    pub(super) fn find_end(&self) -> Option<End> {
+        self.leader.find_end()
     }
 
     /// These calls fail only if the processes have ended. The leader may have left its group.
     pub(super) fn kill(&mut self) {
         let _ = kill_process_group(self.leader.pid(), Signal::KILL);
         let _ = kill_process(self.leader.pid(), Signal::KILL);
-    }
-
-    pub(super) fn describe_end(&mut self) -> String {
-        let deadline = Instant::now() + EXIT_TIMEOUT;
-
-        while Instant::now() < deadline {
-            match self.leader.find_end() {
-                None => std::thread::sleep(Duration::from_millis(1)),
-                Some(End::Signal(signal)) => return format!("was killed by the signal {signal}"),
-                Some(End::Exit(code)) => {
-                    self.exit_code = Some(code);
-                    return format!("exited with the code {code}");
-                }
-            }
-        }
-
-        "closed its stdout".to_owned()
     }
 }
 

@@ -8,12 +8,12 @@ use crate::base::{NodeId, Probability, SimDuration, pluralize};
 use crate::check::workloads::{
     STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadChecker, WorkloadReport, WorkloadViolation,
 };
-use crate::check::{CheckReport, FirstViolation, HistoryModel, ReachedLimit};
+use crate::check::{CheckReport, FirstViolation, HistoryModel, ReachedLimit, Verdict};
 use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
 use crate::scenario::Scenario;
 use crate::workload::{
-    ClientAccount, MaelstromConfig, MessageCounts, OperationClass, ServerAccount,
+    ClientAccount, HeldOutput, MaelstromConfig, MessageCounts, OperationClass, ServerAccount,
 };
 
 const WORKLOAD: CheckSpec = CheckSpec {
@@ -22,7 +22,8 @@ const WORKLOAD: CheckSpec = CheckSpec {
 };
 const REQUESTS: CheckSpec = CheckSpec {
     name: "requests",
-    doc: "Each type of request gets a correct response at least once.",
+    doc: "Each type of request gets a correct response at least once, and each response has a \
+          result that can be checked.",
 };
 const AVAILABILITY: CheckSpec = CheckSpec {
     name: "availability",
@@ -31,6 +32,8 @@ const AVAILABILITY: CheckSpec = CheckSpec {
 
 /// Fewer requests can all fail in a correct program, for example before its first election.
 const MIN_FAILED_REQUESTS: u64 = 10;
+/// A fifth of the compare-and-sets of a written register succeed, so fewer can conflict by chance.
+const MIN_CONFLICTS: u64 = 100;
 
 /// The figures and logs that only the run of a program has.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -48,6 +51,8 @@ pub struct ProgramReport {
     pub(crate) is_complete: bool,
     /// The reason why a program cannot be simulated. Such a run has ended early, and is not judged.
     pub(crate) refusal: Option<String>,
+    /// With the name of the program.
+    held_output: Option<(HeldOutput, String)>,
 }
 
 impl ProgramReport {
@@ -70,7 +75,13 @@ impl ProgramReport {
             client_logs: Vec::new(),
             is_complete: false,
             refusal,
+            held_output: None,
         }
+    }
+
+    pub(crate) fn with_held_output(mut self, held_output: Option<(HeldOutput, String)>) -> Self {
+        self.held_output = held_output;
+        self
     }
 
     /// The messages of servers are segments, which include the requests.
@@ -127,7 +138,9 @@ impl ProgramReport {
         let mut reports = Vec::new();
 
         // Malformed responses explain an empty history better than the check of the workload does.
-        if is_complete {
+        if let Some(report) = self.report_garbage(outcome) {
+            reports.push((REQUESTS, report));
+        } else if is_complete {
             reports.push((REQUESTS, self.check_requests()));
         }
 
@@ -144,6 +157,8 @@ impl ProgramReport {
             let result = outcome.record_report(check.name, report);
             outcome.checks.push(result);
         }
+
+        self.explain_held_output(outcome);
 
         for warning in self.list_warnings() {
             outcome
@@ -163,15 +178,37 @@ impl ProgramReport {
         outcome.program = Some(Box::new(self));
     }
 
+    /// A late answer can fail any check. If none has failed, `requests` gets the remark.
+    fn explain_held_output(&self, outcome: &mut Outcome) {
+        let Some((evidence, program)) = &self.held_output else {
+            return;
+        };
+
+        let checks = &mut outcome.checks;
+        let find = |verdict| checks.iter().position(|check| check.verdict == verdict);
+        let place = find(Verdict::Invalid)
+            .or_else(|| find(Verdict::Unknown))
+            .or_else(|| checks.iter().position(|check| check.name == REQUESTS.name));
+
+        if let Some(place) = place {
+            let detail = &mut checks[place].detail;
+            *detail = Some(match detail {
+                Some(text) => format!("{text}; {program} {evidence}"),
+                None => format!("{program} {evidence}"),
+            });
+        }
+    }
+
     /// Each lost element without an acknowledgement was read at least once.
     fn count_losses(&self) -> Option<LossAccount> {
         let report = self.workload.as_ref()?;
         let lost = report.lost_acknowledged()?;
+        let stale = report.on_other_nodes;
 
         Some(LossAccount {
             acknowledged: report.count("acknowledged")?,
-            lost,
-            dirty_reads: report.count("lost").unwrap_or(0).saturating_sub(lost),
+            lost: lost - stale.acknowledged,
+            dirty_reads: report.count("lost").unwrap_or(0).saturating_sub(lost) - stale.only_read,
             is_exact: false,
         })
     }
@@ -235,6 +272,38 @@ impl ProgramReport {
             .collect()
     }
 
+    fn report_garbage(&self, outcome: &Outcome) -> Option<CheckReport> {
+        let garbage = self.clients.garbage.as_ref()?;
+        let operation = &outcome.paired_operations.as_ref()?[garbage.operation];
+
+        let count = pluralize(garbage.count, "response has", "responses have");
+        let detail = format!("{count} garbage as a result; {}", garbage.example);
+        Some(CheckReport::invalid(FirstViolation {
+            event: operation.returned,
+            ..FirstViolation::new("garbage", detail)
+        }))
+    }
+
+    /// An omitted response may hide a violation.
+    fn check_omissions(&self) -> CheckReport {
+        if let Some(unreadable) = &self.clients.unreadable {
+            let count = pluralize(unreadable.count, "response", "responses");
+            let detail = format!("{count} could not be checked; {}", unreadable.example);
+            return CheckReport::unknown(detail);
+        }
+
+        // A history does not say why an operation failed, so no check judges a conflict.
+        let mut requests = self.clients.requests.iter();
+        match requests.find(|(_, counts)| counts.ok == 0 && counts.conflicts >= MIN_CONFLICTS) {
+            Some((request, counts)) => CheckReport::unknown(format!(
+                "0 of {} `{request}` succeeded: {} reported a conflict",
+                counts.total(),
+                counts.conflicts
+            )),
+            None => CheckReport::valid(),
+        }
+    }
+
     fn check_requests(&self) -> CheckReport {
         if self
             .servers
@@ -250,7 +319,7 @@ impl ProgramReport {
         let requests = self.clients.requests.iter();
         let failed = requests.filter(|(_, counts)| counts.ok + counts.conflicts == 0);
         let Some((request, counts)) = failed.max_by_key(|(_, counts)| counts.total()) else {
-            return CheckReport::valid();
+            return self.check_omissions();
         };
 
         let cause = match (&counts.example, self.clients.responses_without_id) {

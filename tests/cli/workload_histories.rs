@@ -27,7 +27,7 @@ const COUNTER: &str = "\
 {:type :invoke, :process 1, :f :read, :value nil, :final? true}
 {:type :ok, :process 1, :f :read, :value -2, :final? true}
 {:type :invoke, :process 2, :f :read, :value nil}
-{:type :ok, :process 2, :f :read, :value 77}
+{:type :ok, :process 2, :f :read, :value 0}
 ";
 
 const KAFKA: &str = r#"{:type :invoke, :process 0, :f :send, :value [[:send "9" 1]]}

@@ -17,6 +17,7 @@ export GOOS=wasip1 GOARCH=wasm
 debian_gopath=/usr/share/gocode
 valid=0
 invalid=1
+refused=2
 
 # build NAME FOLDER checks the style of a program, and writes NAME.wasm.
 build() (
@@ -74,18 +75,20 @@ test_behaviours() {
     expect $invalid "| no line break" "${flags[@]}" --bin behaviours.wasm words
     expect $invalid "panic: last words" "${flags[@]}" --bin behaviours.wasm panic
     expect $invalid "exited with the code 7" "${flags[@]}" --bin behaviours.wasm exit
-    expect $invalid "memory limit" "${flags[@]}" --bin behaviours.wasm leak
+    expect $refused "memory limit" "${flags[@]}" --bin behaviours.wasm leak
     expect $invalid "200000 lines" "${flags[@]}" --bin behaviours.wasm flood
-    expect $invalid "calls and branches" "${flags[@]}" --bin behaviours.wasm loop
-    expect $invalid "calls and branches" "${flags[@]}" --bin behaviours.wasm allocate
+    expect $refused "calls and branches" "${flags[@]}" --bin behaviours.wasm loop
+    expect $refused "calls and branches" "${flags[@]}" --bin behaviours.wasm allocate
+    expect $refused "let the loop sleep" "${flags[@]}" --bin behaviours.wasm select
+    expect $refused "cannot preempt" "${flags[@]}" --bin behaviours.wasm watch
 
     # The runtime of Go 1.21 misses this deadlock, and spins.
     if [[ $(go env GOVERSION) != go1.21* ]]; then
         expect $invalid "all goroutines are asleep" "${flags[@]}" --bin behaviours.wasm deadlock
     fi
 
-    # Without function names, the host cannot adapt the runtime. The log says so.
-    expect $invalid "-ldflags=-s" "${flags[@]}" --log-stderr --bin stripped.wasm signal
+    # Without function names, the host cannot adapt the runtime.
+    expect $refused "-ldflags=-s" "${flags[@]}" --bin stripped.wasm signal
 }
 
 test_broadcast() {

@@ -490,7 +490,7 @@ test("a program can signal itself", async () => {
     });
     process.kill(process.pid);`);
 
-  assertLines(result, ["0 send SIGTERM"]);
+  assertLines(result, ["0 send SIGTERM", "0 kills"]);
   assert.equal(result.status, "SIGKILL");
 });
 

@@ -173,7 +173,7 @@ class Streams(RunnerTest):
             os._exit(5)
         """)
 
-        self.assertEqual(node.start(), sent("a"))
+        self.assertEqual(node.start(), [*sent("a"), "unflushed"])
         expected = [
             *sent("bc", "\ufffd", "d", "e", "f"),
             "log g",

@@ -62,6 +62,15 @@ pub(crate) struct AnomalyKind {
     pub(crate) is_eventual: bool,
 }
 
+impl AnomalyKind {
+    pub(crate) const GARBAGE_READ: AnomalyKind = AnomalyKind {
+        rank: WorkloadAnomaly::ALL.len(),
+        name: "garbage-read",
+        doc: "A read before the final reads is outside the range that the adds until then allow.",
+        is_eventual: false,
+    };
+}
+
 impl From<WorkloadAnomaly> for AnomalyKind {
     fn from(anomaly: WorkloadAnomaly) -> Self {
         AnomalyKind {

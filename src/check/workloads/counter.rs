@@ -1,8 +1,10 @@
-//! Checks the final reads of an eventually consistent counter.
+//! Checks the reads of an eventually consistent counter.
 //!
 //! Each final read must return the sum of all acknowledged deltas, and of some deltas with an
-//! unknown outcome. As in Maelstrom, earlier reads are not checked, and final reads may differ.
+//! unknown outcome. As in Maelstrom, final reads may differ. An earlier read may miss any delta, so
+//! it need only be between the sums of the negative and of the positive deltas so far.
 
+use super::anomaly::AnomalyKind;
 use super::findings::Findings;
 use super::{
     ACKNOWLEDGED, FINAL_READ, WorkloadAnomaly, WorkloadModel, WorkloadReport, find_last_event,
@@ -39,6 +41,8 @@ pub(super) fn check(
     let sums = SubsetSums::new(&deltas.optional, max_steps, limits);
 
     let mut findings = Findings::default();
+    find_garbage_reads(history, operations, &mut findings);
+
     let mut has_undecided_read = false;
     for read in &final_reads {
         let is_possible = match read.output {
@@ -75,6 +79,40 @@ pub(super) fn check(
         report.reached_limit = sums.reached_limit;
     }
     Ok(report)
+}
+
+fn find_garbage_reads(history: &History, operations: &[HistoryOperation], findings: &mut Findings) {
+    // The invocation of each add, with the smallest and the largest possible count from then on.
+    let mut ranges = Vec::new();
+    let (mut min, mut max) = (0, 0);
+
+    for add in operations.iter().filter(|one| one.f == Function::Add) {
+        if let Value::Int(delta) = add.input
+            && add.outcome != Completion::Fail
+        {
+            min += i128::from(delta.min(0));
+            max += i128::from(delta.max(0));
+            ranges.push((add.invoked, min, max));
+        }
+    }
+
+    for read in operations.iter().filter(|one| one.f == Function::Read) {
+        let event = find_ok_event(read).filter(|_| !is_successful_final_read(history, read));
+        let Some(event) = event else {
+            continue;
+        };
+
+        let begun = &ranges[..ranges.partition_point(|(invoked, ..)| *invoked < event)];
+        let (_, min, max) = begun.last().copied().unwrap_or_default();
+        if matches!(read.output, Value::Int(count) if (min..=max).contains(&count.into())) {
+            continue;
+        }
+
+        findings.record(AnomalyKind::GARBAGE_READ, &read.output, &[event], || {
+            let count = read.output.to_short_text();
+            format!("a read returned {count}, but the adds until then allow only {min} to {max}")
+        });
+    }
 }
 
 fn is_successful_final_read(history: &History, operation: &HistoryOperation) -> bool {

@@ -86,6 +86,15 @@ pub struct WorkloadReport {
     /// The number of operations in the history, by outcome.
     pub operations: OutcomeCounts,
     pub(crate) reached_limit: Option<ReachedLimit>,
+    pub(crate) on_other_nodes: SurvivingElements,
+}
+
+/// The elements of a set that one final read lacks, and another one has. They violate the workload,
+/// but the cluster still has them.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct SurvivingElements {
+    pub(crate) acknowledged: u64,
+    pub(crate) only_read: u64,
 }
 
 impl WorkloadReport {
@@ -140,7 +149,7 @@ impl WorkloadReport {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct WorkloadViolation {
-    /// The name of a [`WorkloadAnomaly`], such as `lost`.
+    /// The name of a [`WorkloadAnomaly`], such as `lost`, or `garbage-read` in a counter.
     pub kind: &'static str,
     /// The number of violations of this kind.
     pub count: u64,

@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 
 use super::findings::Findings;
 use super::{
-    ACKNOWLEDGED, FINAL_READ, LOST_ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport, find_last_event,
-    find_ok_event, parse_list,
+    ACKNOWLEDGED, FINAL_READ, LOST_ACKNOWLEDGED, SurvivingElements, WorkloadAnomaly,
+    WorkloadReport, find_last_event, find_ok_event, parse_list,
 };
 use crate::base::{HashTable, SimDuration};
 use crate::history::{Completion, History, HistoryError, HistoryOperation, Value};
@@ -52,6 +52,7 @@ struct Element<'h> {
     last_absent: Option<Read<'h>>,
     /// The same among the final reads.
     last_final_absent: Option<Read<'h>>,
+    is_in_final_read: bool,
     /// The invocation of the read in which the scan found the element most recently.
     scanned_in: Option<usize>,
     is_duplicated: bool,
@@ -173,6 +174,8 @@ impl<'h> Elements<'h> {
         for element in &mut self.list {
             if element.scanned_in != Some(read.invoked) {
                 element.last_final_absent.get_or_insert(*read);
+            } else {
+                element.is_in_final_read = true;
             }
         }
     }
@@ -198,6 +201,7 @@ impl<'h> Element<'h> {
             last_present: None,
             last_absent: None,
             last_final_absent: None,
+            is_in_final_read: false,
             scanned_in: None,
             is_duplicated: false,
         }
@@ -257,6 +261,7 @@ fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
     let mut stable = 0;
     let mut never_read = 0;
     let mut lost_acknowledged = 0;
+    let mut on_other_nodes = SurvivingElements::default();
 
     for element in &elements.list {
         match element.find_status() {
@@ -265,7 +270,13 @@ fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
                 latencies.extend(element.measure_stable_latency(history, known));
             }
             Status::Lost { known, read } => {
-                lost_acknowledged += u64::from(element.acknowledged.is_some());
+                let is_acknowledged = element.acknowledged.is_some();
+                lost_acknowledged += u64::from(is_acknowledged);
+
+                if element.is_in_final_read {
+                    on_other_nodes.acknowledged += u64::from(is_acknowledged);
+                    on_other_nodes.only_read += u64::from(!is_acknowledged);
+                }
 
                 let events = [known, read.returned];
                 findings.record(WorkloadAnomaly::Lost, element.value, &events, || {
@@ -299,6 +310,7 @@ fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
     let missing_evidence = (stable == 0).then_some("no element became stable");
     WorkloadReport {
         stable_latencies: latencies,
+        on_other_nodes,
         ..findings.into_report(counts, missing_evidence)
     }
 }

@@ -5,11 +5,9 @@
 //! | --- | --- |
 //! | `exec PATH` | The process becomes this program. Its library must greet next. |
 //! | `hello` | The library controls the program, or the `exec` has failed. |
-//! | `threads` | The program has more than one thread. |
 //! | `denied CALL` | The library has let a call fail, as on a machine that lacks it. |
 //! | `continues` | The program has read or sent a message since then. |
 //! | `reads` | The program reads its first input. |
-//! | `refused REASON` | The program cannot continue. The reason follows the name of the node. |
 
 use std::path::{Path, PathBuf};
 
@@ -24,7 +22,6 @@ pub(in crate::guest) struct Greeting {
     awaited: Option<PathBuf>,
     /// The latest denied call of this turn, unless the program has continued.
     denied: Option<String>,
-    has_threads: bool,
     has_ended_a_turn: bool,
     /// False for a server, which has no input.
     must_read: bool,
@@ -35,7 +32,6 @@ impl Greeting {
         Greeting {
             awaited: Some(executable.to_owned()),
             denied: None,
-            has_threads: false,
             has_ended_a_turn: false,
             must_read: !is_on_host,
         }
@@ -46,12 +42,10 @@ impl Greeting {
         match line.split_once(' ').unwrap_or((line, "")) {
             ("exec", path) => self.await_program(Path::new(path))?,
             ("hello", "") => self.awaited = None,
-            ("threads", "") => self.has_threads = true,
             ("denied", call) => self.denied = Some(call.to_owned()),
             ("continues", "") => self.denied = None,
             ("reads", "") => self.must_read = false,
-            ("refused", reason) => return Err(GuestFailure::Refused(reason.to_owned())),
-            ("log", _) => return Ok(false),
+            ("log" | "refused", _) => return Ok(false),
             _ => return self.demand_greeting().map(|()| false),
         }
 
@@ -69,7 +63,8 @@ impl Greeting {
         failure: GuestFailure,
         exit_code: Option<i32>,
     ) -> GuestFailure {
-        if matches!(failure, GuestFailure::Refused(_)) {
+        // On a busy machine, even the greeting can come too late.
+        if failure.is_usage_error() {
             return failure;
         }
         if let Err(refusal) = self.demand_greeting() {
@@ -90,11 +85,6 @@ impl Greeting {
             (GuestFailure::Ended(how), _) if self.must_read && exit_code.is_some() => {
                 return GuestFailure::EndedUnread(how.clone());
             }
-            (GuestFailure::NeverIdle(limit), _) if self.has_threads => format!(
-                "did not wait within {limit}. A thread may spin without a system call until another \
-                 thread runs, as around `try_recv`, which atropos cannot simulate: let the loop \
-                 yield or sleep. Otherwise the loop is endless"
-            ),
             _ => return failure,
         })
     }

@@ -13,15 +13,18 @@
 //! Arguments and results lie above the return address. The WebAssembly parameter is the block at
 //! which the function resumes, and the result says whether it has switched goroutines.
 
+use super::super::GuestFailure;
 use super::binary::{
     self, CODE_SECTION, CUSTOM_SECTION, Code, IMPORT_SECTION, Reader, Section, find_section,
 };
+use crate::base::SimDuration;
 
 /// `runtime.Gosched` reads this clock, which WASI lacks. A new import would renumber all functions.
 pub(super) const GOSCHED_CLOCK: u32 = 0x676f;
 
-pub(super) const STRIPPED_HINT: &str = "atropos: a goroutine spins while a message waits on stdin. \
-    If it calls signal.Notify or runtime.Gosched, build the program without -ldflags=-s.";
+/// Natively, Go preempts a goroutine after 10 ms. Here, one that polls the clock stops all others,
+/// and after this time their silence would look like a fault of the program.
+pub(super) const MAX_STARVATION: SimDuration = SimDuration::from_secs(1);
 
 const STACK_POINTER: u32 = 0;
 const RETURN_ADDRESS_SIZE: i32 = 8;
@@ -37,6 +40,37 @@ pub(super) enum Adaptation {
     /// The linker has removed the names by which the edits find their functions.
     Stripped,
     Adapted(Vec<u8>),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Language {
+    Go,
+    StrippedGo,
+    Other,
+}
+
+impl Adaptation {
+    pub(super) fn language(&self) -> Language {
+        match self {
+            Adaptation::NotGo => Language::Other,
+            Adaptation::Stripped => Language::StrippedGo,
+            Adaptation::Adapted(_) => Language::Go,
+        }
+    }
+}
+
+impl Language {
+    pub(super) fn refuse_starvation(self) -> GuestFailure {
+        let mut reason = format!(
+            "has a goroutine that has spun for {MAX_STARVATION}, and WebAssembly cannot preempt it: \
+             let the loop sleep or call `runtime.Gosched`"
+        );
+        if self == Language::StrippedGo {
+            reason += ". For that call and for `signal.Notify`, build without -ldflags=-s";
+        }
+
+        GuestFailure::Refused(reason)
+    }
 }
 
 pub(super) fn adapt(sections: &[Section<'_>]) -> Adaptation {

@@ -175,7 +175,10 @@ async fn finish(mut caller: Caller<'_, Host>, result: CallResult) -> Result<i32>
         Err(CallError::Interrupt(Interrupt::Wait(wait))) => Ok(suspend(&mut caller, wait).await),
         Err(CallError::Interrupt(Interrupt::Flood)) => Err(Error::msg(GuestFailure::Flood)),
         Err(CallError::Interrupt(Interrupt::OutOfFuel)) => {
-            Err(Error::msg(super::describe_endless_loop()))
+            Err(Error::msg(super::refuse_long_turn()))
+        }
+        Err(CallError::Interrupt(Interrupt::Starvation(language))) => {
+            Err(Error::msg(language.refuse_starvation()))
         }
     }
 }

@@ -31,7 +31,7 @@ mod tests;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker};
 
-use wasmtime::{Error, Store, TypedFunc};
+use wasmtime::{Error, Store, Trap, TypedFunc};
 
 use super::lockstep::{Guest, GuestFailure, Output, Turn};
 use crate::base::keys::ProgramFile;
@@ -52,7 +52,7 @@ pub(super) fn start(
     let program = Program::load(file.path.as_ref(), file.content);
     let program = program.map_err(GuestFailure::CannotStart)?;
 
-    let mut system = System::new(&settings.arguments, program.is_stripped_go);
+    let mut system = System::new(&settings.arguments, program.language);
     if settings.temporary_files {
         system.add_files();
     }
@@ -155,7 +155,12 @@ async fn run_to_end(mut store: Store<Host>, entry: TypedFunc<(), ()>) -> GuestFa
     let exports = store.data().exports.expect("the instance exists");
     match error.downcast::<GuestFailure>() {
         Ok(failure) => failure,
-        Err(_) if exports.fuel.get(&mut store).unwrap_i64() < 0 => describe_endless_loop(),
+        Err(_) if exports.fuel.get(&mut store).unwrap_i64() < 0 => refuse_long_turn(),
+        Err(trap) if trap.downcast_ref() == Some(&Trap::StackOverflow) => {
+            let reason = "exceeded the stack that atropos gives a module, which is smaller under \
+                `ulimit -v`: look for an endless recursion, or recurse less deeply";
+            GuestFailure::Refused(reason.to_owned())
+        }
         Err(trap) => GuestFailure::Ended(format!("stopped with a {}", trap.root_cause())),
     }
 }
@@ -164,6 +169,12 @@ fn describe_exit(code: u32) -> GuestFailure {
     GuestFailure::Ended(format!("exited with the code {code}"))
 }
 
-fn describe_endless_loop() -> GuestFailure {
-    GuestFailure::NeverIdle(format!("{FUEL_PER_TURN} WebAssembly calls and branches"))
+/// Natively, the same program can be correct.
+fn refuse_long_turn() -> GuestFailure {
+    GuestFailure::Refused(format!(
+        "did not wait within {FUEL_PER_TURN} WebAssembly calls and branches. A goroutine may spin \
+         until another one runs, as in a `select` with `default`, which atropos cannot simulate: \
+         let the loop sleep or call `runtime.Gosched`. Otherwise the loop is endless, or computes \
+         for too long"
+    ))
 }

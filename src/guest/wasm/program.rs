@@ -8,7 +8,7 @@ use wasmtime::{Cache, CacheConfig, Config, Engine, InstancePre, Module};
 use super::binary::{self, Reader, START_SECTION, find_section};
 use super::cache::CodeCache;
 use super::fuel;
-use super::go_runtime::{self, Adaptation};
+use super::go_runtime::{self, Adaptation, Language};
 use super::imports::{self, Host};
 use super::notice::announce_if_slow;
 use crate::base::Digest;
@@ -22,8 +22,7 @@ static PROGRAMS: Mutex<Vec<(Digest, Arc<Program>)>> = Mutex::new(Vec::new());
 
 pub(super) struct Program {
     pub(super) linked: InstancePre<Host>,
-    /// The module is a Go program without function names, whose runtime is not adapted.
-    pub(super) is_stripped_go: bool,
+    pub(super) language: Language,
 }
 
 impl Program {
@@ -81,7 +80,7 @@ impl Program {
 
         Ok(Program {
             linked: imports::link(&module).map_err(|error| format!("{error:#}"))?,
-            is_stripped_go: adaptation == Adaptation::Stripped,
+            language: adaptation.language(),
         })
     }
 }

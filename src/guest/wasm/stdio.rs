@@ -39,6 +39,8 @@ pub(super) struct Stdio {
     lines: Vec<Output>,
     /// The bytes of this turn. Open lines count in each turn, so they cannot grow without limit.
     written_size: usize,
+    /// True if the last turn has ended with an open line of stdout.
+    is_unflushed: bool,
 }
 
 impl Stdio {
@@ -83,11 +85,6 @@ impl Stdio {
         Ok(())
     }
 
-    /// Adds a line of the simulator to the log of the program.
-    pub(super) fn log(&mut self, text: &str) {
-        self.lines.push(Output::Log(text.to_owned()));
-    }
-
     /// Logs the last words of a program that ends in the middle of a line, also those of stdout.
     pub(super) fn end_last_log_line(&mut self) {
         if !self.open_log_line.is_empty() {
@@ -103,6 +100,12 @@ impl Stdio {
     pub(super) fn end_turn(&mut self, output: &mut Vec<Output>) {
         output.append(&mut self.lines);
         self.written_size = self.open_message.len() + self.open_log_line.len();
+
+        let is_unflushed = !self.open_message.is_empty();
+        if is_unflushed != self.is_unflushed {
+            self.is_unflushed = is_unflushed;
+            output.push(Output::Unflushed(is_unflushed));
+        }
     }
 
     fn open_line(&mut self, stream: Stream) -> &mut Vec<u8> {

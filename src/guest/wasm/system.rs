@@ -6,7 +6,7 @@ use super::super::lockstep::{Input, Turn};
 use super::clock::{Clock, ClockId, MIN_WAIT_NS, READING_NS, SpinDetector};
 use super::files::{Files, ROOT};
 use super::fuel::FUEL_PER_TURN;
-use super::go_runtime::{GOSCHED_CLOCK, STRIPPED_HINT};
+use super::go_runtime::{GOSCHED_CLOCK, Language, MAX_STARVATION};
 use super::memory::{Memory, Vector};
 use super::poll::Poll;
 use super::stdio::{Stdio, Stream};
@@ -52,6 +52,8 @@ pub(super) enum Interrupt {
     Wait(Wait),
     Flood,
     OutOfFuel,
+    /// A goroutine keeps all others from running.
+    Starvation(Language),
 }
 
 /// A call that returns in a later turn.
@@ -107,12 +109,13 @@ pub(super) struct System {
     flags: [u16; 3],
     /// The last read of stdin returned [`Errno::Again`], so the reader waits for a poll.
     is_reader_waiting: bool,
-    /// A spinning program of this kind may never read stdin again, and its log does not say so yet.
-    needs_stripped_hint: bool,
+    language: Language,
+    /// The sum of the forced waits since the program has last yielded or looked for input.
+    starved_ns: u64,
 }
 
 impl System {
-    pub(super) fn new(arguments: &[String], is_stripped_go: bool) -> System {
+    pub(super) fn new(arguments: &[String], language: Language) -> System {
         let arguments = std::iter::once(PROGRAM_NAME)
             .chain(arguments.iter().map(String::as_str))
             .map(|argument| format!("{argument}\0"))
@@ -130,7 +133,8 @@ impl System {
             random_state: 0,
             flags: [0; 3],
             is_reader_waiting: false,
-            needs_stripped_hint: is_stripped_go,
+            language,
+            starved_ns: 0,
         }
     }
 
@@ -264,6 +268,8 @@ impl System {
         count: u32,
         count_out: u32,
     ) -> CallResult {
+        self.starved_ns = 0;
+
         let clock = &self.clock;
         let poll = Poll::decode(memory, clock, subscriptions, events_out, count, count_out)?;
         if poll.report_events(memory, clock, &self.stdio)? {
@@ -291,6 +297,8 @@ impl System {
         if Stream::decode(fd)? != Stream::Stdin {
             return Err(Errno::BadDescriptor.into());
         }
+
+        self.starved_ns = 0;
 
         let vectors = memory.read_vectors(vectors, vector_count)?;
         if self.try_read(memory, &vectors, size_out)? {
@@ -437,6 +445,8 @@ impl System {
 
     /// A goroutine has yielded. An error tells Go's scheduler to wake the reader of stdin.
     fn on_gosched(&mut self) -> CallResult {
+        self.starved_ns = 0;
+
         if self.is_reader_starved() {
             self.count_poll(Some(Errno::Again))
         } else {
@@ -454,15 +464,18 @@ impl System {
             return errno.map_or(Ok(()), |errno| Err(errno.into()));
         }
 
-        if self.needs_stripped_hint && self.is_reader_starved() {
-            self.needs_stripped_hint = false;
-            self.stdio.log(STRIPPED_HINT);
+        let now_ns = self.clock.peek(ClockId::Monotonic);
+        let deadline_ns = self.spin.find_end_of_wait(now_ns);
+
+        // The clock would also count a pause of the node.
+        self.starved_ns += deadline_ns - now_ns;
+        if self.language != Language::Other && self.starved_ns > MAX_STARVATION.as_ns() {
+            return Err(Interrupt::Starvation(self.language).into());
         }
 
-        let now_ns = self.clock.peek(ClockId::Monotonic);
         let wait = Wait::Spin {
             errno: errno.map_or(0, |errno| errno as i32),
-            deadline_ns: self.spin.find_end_of_wait(now_ns),
+            deadline_ns,
         };
         Err(Interrupt::Wait(wait).into())
     }

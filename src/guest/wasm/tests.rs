@@ -2,6 +2,7 @@
 
 use super::super::lockstep::{Input, MAX_LINES_PER_TURN};
 use super::binary::{self, CODE_SECTION, Code, IMPORT_SECTION, Section};
+use super::go_runtime::{GOSCHED_CLOCK, Language};
 use super::imports::WASI;
 use super::limits::MAX_MEMORY_MIB;
 use super::*;
@@ -115,6 +116,10 @@ struct Node {
 impl Node {
     /// `buffer` is the content of the memory at [`BUFFER`], to which [`VECTOR`] points.
     fn new(buffer: &[u8], write_code: impl FnOnce(&mut Code)) -> Node {
+        Node::in_language(Language::Other, buffer, write_code)
+    }
+
+    fn in_language(language: Language, buffer: &[u8], write_code: impl FnOnce(&mut Code)) -> Node {
         let size = (buffer.len() as u32).to_le_bytes();
         let contents = [
             (VECTOR, &[BUFFER as u8][..]),
@@ -131,7 +136,7 @@ impl Node {
             write_code(code);
         });
         let program = Program::compile(&module, None).unwrap();
-        let guest = WasmGuest::new(&program, System::new(&[], false)).unwrap();
+        let guest = WasmGuest::new(&program, System::new(&[], language)).unwrap();
 
         Node {
             guest,
@@ -232,6 +237,42 @@ fn loop_that_polls_the_clock_waits() {
 }
 
 #[test]
+fn goroutine_that_polls_without_yielding_is_refused() {
+    for (language, clock, is_refused) in [
+        (Language::Go, 1, true),
+        (Language::Go, GOSCHED_CLOCK as i32, false),
+        (Language::Other, 1, false),
+    ] {
+        let mut node = Node::in_language(language, &[], |code| {
+            code.forever(|code| {
+                code.wasi("clock_time_get", &[clock, 0, RESULT]).drop();
+            });
+        });
+
+        let mut result = node.start(0);
+        while let Ok(Some(deadline)) = result
+            && deadline < 4 * SECOND
+        {
+            result = node.turn(deadline, Input::Timer);
+        }
+
+        let found = result.map(drop).map_err(|failure| failure.is_usage_error());
+        assert_eq!(found, if is_refused { Err(true) } else { Ok(()) });
+    }
+}
+
+#[test]
+fn open_line_of_stdout_is_reported() {
+    let mut node = Node::new(b"{}", |code| {
+        code.wasi("fd_write", &[1, VECTOR, 1, RESULT]).drop();
+        code.wasi("fd_read", &[0, VECTOR, 1, RESULT]).drop();
+    });
+
+    assert_eq!(node.start(0), Ok(None));
+    assert_eq!(node.output, [Output::Unflushed(true)]);
+}
+
+#[test]
 fn waits_of_a_polling_loop_grow_until_its_next_input() {
     const MS: u64 = 1_000_000;
     let mut node = Node::new(&[0; 9], |code| {
@@ -272,7 +313,7 @@ fn seed_determines_random_bytes() {
 fn endless_loop_runs_out_of_fuel() {
     let mut node = Node::new(&[], |code| code.forever(|_| {}));
 
-    assert!(matches!(node.start(0), Err(GuestFailure::NeverIdle(_))));
+    assert!(matches!(node.start(0), Err(GuestFailure::Refused(_))));
 }
 
 /// Stored runs depend on these prices.
@@ -373,7 +414,7 @@ fn traps_end_the_program_with_their_reason() {
     };
 
     for (mut node, reason) in [
-        (Node::new(&[], recurse), "call stack exhausted"),
+        (Node::new(&[], recurse), "exceeded the stack"),
         (Node::new(&[], read_beyond_memory), "out of bounds memory"),
     ] {
         let failure = node.start(0).unwrap_err().to_string();
@@ -414,8 +455,9 @@ fn memory_beyond_the_limit_ends_the_program() {
         code.drop();
     });
 
-    let reason = "exceeded the memory limit of 512 MiB".to_owned();
-    assert_eq!(node.start(0), Err(GuestFailure::Ended(reason)));
+    let failure = node.start(0).unwrap_err();
+    assert!(failure.is_usage_error());
+    assert!(failure.to_string().contains("limit of 512 MiB"));
 }
 
 #[test]

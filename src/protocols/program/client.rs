@@ -11,14 +11,16 @@ use super::consumer::{Consumer, Offsets, record_send};
 use super::envelope::{Endpoint, Envelope};
 use super::generator::{Generator, Operation};
 use super::node::ProgramNode;
-use super::responses::{Answer, check_message_id, interpret_acknowledgement, interpret_response};
+use super::responses::{
+    Answer, Content, check_message_id, interpret_acknowledgement, interpret_response,
+};
 use crate::base::long_text::shorten_message;
 use crate::base::{ClientId, Draw, Latency, NodeId, SimDuration, SimTime};
 use crate::history::{Event, Kind, Value};
 use crate::process::{Client, ClientContext, ClientTimer, RequestId};
 use crate::workload::{
-    ClientAccount, MaelstromConfig, MaelstromWorkload, OperationClass, RequestCounts,
-    WorkloadConfig,
+    ClientAccount, MaelstromConfig, MaelstromWorkload, OmittedResponses, OperationClass,
+    RequestCounts, WorkloadConfig,
 };
 
 const NEXT_OPERATION: ClientTimer = ClientTimer(0);
@@ -60,7 +62,7 @@ enum Pace {
 }
 
 pub(super) struct MaelstromClient {
-    cluster: Rc<Cluster>,
+    pub(super) cluster: Rc<Cluster>,
     pool: Rc<RefCell<ClientPool>>,
     /// The process of the history, which changes after each unknown outcome.
     process: u64,
@@ -78,6 +80,8 @@ struct Pending {
     request: &'static str,
     /// The result of a poll whose offsets the client now commits.
     polled: Option<Value>,
+    /// A response that belongs to no request, and so may be meant for this one.
+    stray: Option<Envelope>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -139,29 +143,43 @@ impl ClientPool {
         }
     }
 
-    fn count_answer(
-        &mut self,
-        request: &'static str,
-        answer: &Answer,
-        response: Option<&Envelope>,
-    ) {
-        let counts: &mut RequestCounts = self.account.requests.entry(request).or_default();
+    fn count_answer(&mut self, pending: &Pending, answer: &Answer, response: Option<&Envelope>) {
+        let account = &mut self.account;
+        let counts: &mut RequestCounts = account.requests.entry(pending.request).or_default();
         match answer {
             Answer::Ok(_) => counts.ok += 1,
             Answer::Conflict => counts.conflicts += 1,
             Answer::Refused => counts.refused += 1,
             Answer::Unknown => counts.unknown += 1,
-            Answer::Malformed(_) => counts.malformed += 1,
+            Answer::Malformed { .. } => counts.malformed += 1,
         }
 
-        let Some(Envelope { src, body, .. }) = response else {
+        let Some(Envelope { src, body, .. }) = response.or(pending.stray.as_ref()) else {
             return;
         };
         let describe = || format!("{src} answered {}", shorten_message(body));
 
         match answer {
-            Answer::Malformed(why) if counts.malformed == 1 => {
-                counts.example = Some(format!("{}: {why}", describe()));
+            Answer::Unknown if response.is_none() => {
+                OmittedResponses::add(&mut account.unreadable, pending.index, || {
+                    format!(
+                        "{}: expected the `msg_id` of the request as `in_reply_to`",
+                        describe()
+                    )
+                });
+            }
+            Answer::Malformed { why, content } => {
+                let describe = || format!("{}: {why}", describe());
+                if counts.malformed == 1 {
+                    counts.example = Some(describe());
+                }
+
+                let omitted = match content {
+                    Content::Result(_) => return,
+                    Content::Garbage => &mut account.garbage,
+                    Content::Nothing => &mut account.unreadable,
+                };
+                OmittedResponses::add(omitted, pending.index, describe);
             }
             Answer::Refused | Answer::Unknown if counts.example.is_none() => {
                 counts.example = Some(describe());
@@ -179,8 +197,7 @@ impl Client<ProgramNode> for MaelstromClient {
 
     fn on_response(&mut self, _: NodeId, id: RequestId, response: Envelope, ctx: &mut Context) {
         if id != self.last_request {
-            self.pool.borrow_mut().account.count_stray_response(id);
-            return;
+            return self.keep_stray_response(id, response);
         }
         let Some(pending) = self.pending.take() else {
             return;
@@ -192,20 +209,20 @@ impl Client<ProgramNode> for MaelstromClient {
             None => interpret_response(workload, &pending.operation, &response),
         };
 
-        if self.cluster.config.strict_responses
-            && response.kind != "error"
-            && let Err(why) = check_message_id(&response.parse_body())
-        {
-            answer = Answer::Malformed(why);
+        if self.cluster.config.strict_responses && response.kind != "error" {
+            answer = answer.with_form(check_message_id(&response.parse_body()));
         }
 
         ctx.cancel_timer(TIMEOUT);
-        self.accept_answer(pending, answer, Some(&response), ctx);
+        self.accept_answer(pending, &answer, Some(&response), ctx);
     }
 
     fn on_timer(&mut self, _: ClientTimer, ctx: &mut Context) {
         if let Some(pending) = self.pending.take() {
-            return self.accept_answer(pending, Answer::Unknown, None, ctx);
+            let node = self.pool.borrow().find_node_of(ctx.id());
+            self.cluster.watch_stdout(Endpoint::Node(node)).on_timeout();
+
+            return self.accept_answer(pending, &Answer::Unknown, None, ctx);
         }
 
         match self.phase {
@@ -340,6 +357,7 @@ impl MaelstromClient {
             index,
             request,
             polled: None,
+            stray: None,
         };
         self.send_request(pending, fields, ctx);
     }
@@ -359,35 +377,48 @@ impl MaelstromClient {
         self.pending = Some(pending);
     }
 
+    /// A response to an earlier request is only late. The id 0 stands for a missing `in_reply_to`.
+    fn keep_stray_response(&mut self, id: RequestId, response: Envelope) {
+        let lacks_id = id == RequestId(0);
+        self.pool.borrow_mut().account.responses_without_id += u64::from(lacks_id);
+
+        if let Some(pending) = &mut self.pending
+            && (lacks_id || id.0 > self.last_request.0)
+        {
+            pending.stray = Some(response);
+        }
+    }
+
     fn accept_answer(
         &mut self,
         mut pending: Pending,
-        answer: Answer,
+        answer: &Answer,
         response: Option<&Envelope>,
         ctx: &mut Context,
     ) {
         self.pool
             .borrow_mut()
-            .count_answer(pending.request, &answer, response);
+            .count_answer(&pending, answer, response);
 
         // The client has received the polled messages, whatever becomes of the commit.
         if let Some(polled) = pending.polled.take() {
-            return self.complete(&pending, Answer::Ok(polled), true, ctx);
+            return self.complete(&pending, &Answer::Ok(polled), true, ctx);
         }
 
-        match (&pending.operation, &answer) {
-            (Operation::Poll, Answer::Ok(polled)) => {
+        match (&pending.operation, answer.find_result()) {
+            (Operation::Poll, Some(polled)) => {
                 let before = self.consumer.positions.clone();
                 let offsets = self.consumer.advance(polled);
 
                 if self.consumer.positions != before {
                     pending.request = COMMIT;
                     pending.polled = Some(polled.clone());
+                    pending.stray = None;
                     return self.send_request(pending, json!({ "offsets": offsets }), ctx);
                 }
             }
-            (Operation::Assign(keys), Answer::Ok(_)) => self.consumer.assign(keys),
-            (Operation::Send { .. }, Answer::Ok(sent)) => {
+            (Operation::Assign(keys), Some(_)) => self.consumer.assign(keys),
+            (Operation::Send { .. }, Some(sent)) => {
                 record_send(&mut self.pool.borrow_mut().acknowledged, sent);
             }
             _ => {}
@@ -400,21 +431,22 @@ impl MaelstromClient {
     fn complete(
         &mut self,
         pending: &Pending,
-        answer: Answer,
+        answer: &Answer,
         has_progress: bool,
         ctx: &mut Context,
     ) {
         let operation = &pending.operation;
         let mut pool = self.pool.borrow_mut();
-        if answer == Answer::Conflict {
+        if *answer == Answer::Conflict {
             pool.account.classes[pending.index] = Some(OperationClass::Conflict);
         }
 
-        let (kind, value) = match answer {
-            Answer::Ok(value) => (Kind::Ok, value),
-            Answer::Conflict | Answer::Refused => (Kind::Fail, operation.input()),
-            _ if operation.is_read() => (Kind::Fail, operation.input()),
-            Answer::Unknown | Answer::Malformed(_) => (Kind::Info, operation.input()),
+        let has_no_effect =
+            operation.is_read() || matches!(answer, Answer::Conflict | Answer::Refused);
+        let (kind, value) = match answer.find_result() {
+            Some(value) => (Kind::Ok, value.clone()),
+            None if has_no_effect => (Kind::Fail, operation.input()),
+            None => (Kind::Info, operation.input()),
         };
         self.record(kind, operation, value, ctx);
 

@@ -1,6 +1,6 @@
 //! What all nodes of a run share: their addresses, the services, and the names that programs use.
 
-use std::cell::RefCell;
+use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -10,10 +10,11 @@ use super::envelope::{Body, Endpoint, Envelope, PrintedMessage};
 use super::monitor::Failure;
 use super::neighbours::list_neighbours;
 use super::services::{ServiceName, Services};
+use super::stdout::StdoutWatch;
 use crate::base::keys::{Moment, quote_input};
 use crate::base::{ClientId, Draw, NodeId};
 use crate::process::DEFAULT_MESSAGE_KIND;
-use crate::workload::{MaelstromConfig, MessageCounts};
+use crate::workload::{HeldOutput, MaelstromConfig, MessageCounts};
 
 /// Names stay in memory until atropos ends, so a run has only this many.
 const MAX_NAMES: usize = 256;
@@ -33,6 +34,8 @@ struct ClusterState {
     names: BTreeMap<String, &'static Moment>,
     /// The nodes whose first setup is over.
     set_up: BTreeSet<NodeId>,
+    /// The programs are the nodes, or the clients of real servers.
+    stdouts: BTreeMap<Endpoint, StdoutWatch>,
 }
 
 /// A request that a node gets at each start. The number is the `msg_id` of the request.
@@ -64,6 +67,23 @@ impl Cluster {
     /// Lacks the requests of the workload, which the clients count.
     pub(super) fn message_counts(&self) -> MessageCounts {
         self.state.borrow().messages
+    }
+
+    pub(super) fn watch_stdout(&self, program: Endpoint) -> RefMut<'_, StdoutWatch> {
+        RefMut::map(self.state.borrow_mut(), |state| {
+            state.stdouts.entry(program).or_default()
+        })
+    }
+
+    /// Returns the name of the first program with the strongest evidence.
+    pub(super) fn find_held_output(&self) -> Option<(HeldOutput, String)> {
+        let stdouts = &self.state.borrow().stdouts;
+        let found = stdouts
+            .iter()
+            .filter_map(|(program, stdout)| Some((stdout.find_held_output()?, program)));
+
+        let (held, program) = found.min()?;
+        Some((held, program.to_string()))
     }
 
     /// The client that sends `init` and `topology`. The engine does not know it.

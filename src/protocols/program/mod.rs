@@ -5,7 +5,8 @@
 //! * `services` and `neighbours` have what Maelstrom offers to nodes.
 //! * `client` runs the operations of `generator`, and `responses` interprets their results. A
 //!   client of `kafka` also has the state of `consumer`.
-//! * `monitor` keeps stderr, and reports a program that fails, with its `stderr_tail`.
+//! * `monitor` keeps stderr, and reports a program that fails, with its `stderr_tail`. `stdout`
+//!   notices a missing flush.
 //! * `servers` runs real servers with the same workloads.
 //!
 //! Source: `doc/protocol.md`, `doc/services.md` and `doc/workloads.md` of Maelstrom 0.2.4.
@@ -24,6 +25,7 @@ mod responses;
 pub(super) mod servers;
 mod services;
 mod stderr_tail;
+mod stdout;
 mod storm;
 
 pub(super) use protocol::PROTOCOL;

@@ -15,8 +15,8 @@ use crate::monitor::{Evidence, Monitor, Observations, Violations};
 
 pub(super) const PROGRAM: CheckSpec = CheckSpec {
     name: "program",
-    doc: "No program exits, loops, floods, prints something other than messages, or fails to \
-          answer `init`.",
+    doc: "No program exits, floods, prints something other than messages, or fails to answer \
+          `init`.",
 };
 pub(super) const SINGLE_LEADER: CheckSpec = CheckSpec {
     name: "single-leader",
@@ -71,9 +71,10 @@ impl Failure {
     fn kind(&self) -> &'static str {
         match self {
             Failure::Guest(cause) | Failure::Server { cause, .. } => match cause {
-                GuestFailure::CannotStart(_) | GuestFailure::Refused(_) => "refused",
+                GuestFailure::CannotStart(_)
+                | GuestFailure::Refused(_)
+                | GuestFailure::TimedOut(_) => "refused",
                 GuestFailure::Ended(_) | GuestFailure::EndedUnread(_) => "exit",
-                GuestFailure::NeverIdle(_) => "endless-loop",
                 GuestFailure::Flood => "flood",
                 GuestFailure::UnknownLine(_) => "bad-output",
             },

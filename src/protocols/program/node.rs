@@ -1,5 +1,6 @@
 //! Connects a program to the network, the clock and the disk of a simulated node.
 
+use std::cell::RefMut;
 use std::convert::Infallible;
 use std::rc::Rc;
 
@@ -8,6 +9,7 @@ use super::envelope::{Endpoint, Envelope};
 use super::monitor::{Failure, Observation};
 use super::responses::{check_fields, check_message_id};
 use super::services::ServiceName;
+use super::stdout::StdoutWatch;
 use super::storm::StormDetector;
 use crate::base::keys::Moment;
 use crate::base::long_text::shorten_message;
@@ -17,7 +19,7 @@ use crate::process::{
     Boot, BootKind, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription,
     Ticket,
 };
-use crate::workload::{MaelstromConfig, MaelstromWorkload};
+use crate::workload::{HeldOutput, MaelstromConfig, MaelstromWorkload};
 
 pub(super) const ELECTED: Moment = Moment {
     name: "elected",
@@ -50,6 +52,7 @@ pub(super) struct ProgramNode {
     unread: Vec<Envelope>,
     /// The key `join_input`, or 0 if the runner takes one message a turn.
     join_input: SimDuration,
+    /// Since the last request of the setup.
     has_printed: bool,
 
     /// The latest reading of the node's clock.
@@ -170,6 +173,7 @@ impl Process for ProgramNode {
         if self.setup.is_some() {
             self.early_requests.push(request);
         } else {
+            self.watch_stdout().on_request();
             self.receive(request, ctx);
         }
     }
@@ -200,14 +204,17 @@ impl Process for ProgramNode {
             (Timer::SetupTimeout, Some(step)) => {
                 let timeout = MaelstromConfig::SETUP_TIMEOUT;
                 let mut text = format!("did not answer `{}` within {timeout}", step.name());
-                if !self.has_printed {
-                    text += ". Nothing has left its stdout, which needs a flush after each message";
+                if self.watch_stdout().is_unflushed() {
+                    text += &format!(". It {}", HeldOutput::Seen);
+                } else if !self.has_printed {
+                    text += &format!(". It {}", HeldOutput::Possible);
                 }
                 self.fail(Failure::Setup(text), ctx);
             }
             (Timer::SetupTimeout, None) => {}
             (Timer::EarlyRequests, _) => {
                 for request in std::mem::take(&mut self.early_requests) {
+                    self.watch_stdout().on_request();
                     self.deliver(&[request], ctx);
                 }
             }
@@ -251,6 +258,7 @@ impl ProgramNode {
     fn start_program(&mut self, ctx: &mut Context<Self>) {
         let (program, records) = self.unstarted.take().expect("a node starts once");
         let seed = ctx.random().next_u64();
+        self.watch_stdout().on_start();
 
         match program.start(mix_bits(seed) % program.hash_seeds) {
             Ok(guest) => self.guest = Some(guest),
@@ -300,6 +308,10 @@ impl ProgramNode {
         let format = |message: &Envelope| message.format_line(self.cluster.count_delivery());
         let lines: Vec<String> = messages.iter().map(format).collect();
         self.take_turn(Input::Message(&lines.join("\n")), ctx);
+    }
+
+    fn watch_stdout(&self) -> RefMut<'_, StdoutWatch> {
+        self.cluster.watch_stdout(Endpoint::Node(self.id))
     }
 
     fn read_clock(&mut self, ctx: &Context<Self>) {
@@ -382,6 +394,8 @@ impl ProgramNode {
             Output::Send(line) if line.trim().is_empty() => {}
             Output::Send(line) => {
                 self.has_printed = true;
+                self.watch_stdout().on_line(self.monotonic);
+
                 let message = self.cluster.parse_message(&line)?;
                 self.storm
                     .count_sent(message.kind, self.monotonic)
@@ -397,6 +411,9 @@ impl ProgramNode {
             Output::Observe(text) => {
                 self.last_report = Some(text.clone());
                 ctx.observe(Observation::Reported(text));
+            }
+            Output::Unflushed(is_unflushed) => {
+                self.watch_stdout().on_buffer(is_unflushed, self.monotonic);
             }
             Output::Moment { name, peer } => {
                 let peer = peer.map(|peer| self.cluster.find_peer(&peer)).transpose()?;
@@ -459,6 +476,7 @@ impl ProgramNode {
     fn send_setup_request(&mut self, step: SetupStep, ctx: &mut Context<Self>) {
         let request = self.cluster.create_setup_request(step, ctx.id());
         self.cluster.count_message(&request);
+        self.has_printed = false;
 
         self.start_setup_timer(ctx);
         self.deliver(&[request], ctx);

@@ -178,7 +178,8 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let create_report = move || {
         let account = std::mem::take(&mut pool.borrow_mut().account);
         let ProgramRecords { logs, refusal, .. } = records.take();
-        ProgramReport::new(account, cluster.message_counts(), logs, refusal)
+        let report = ProgramReport::new(account, cluster.message_counts(), logs, refusal);
+        report.with_held_output(cluster.find_held_output())
     };
     simulation
         .with_program_report(create_report)

@@ -1,10 +1,11 @@
 //! Interprets the response to an operation, with the schemas and error codes of Maelstrom.
-
-use std::collections::BTreeMap;
+//!
+//! Maelstrom leaves a response that breaks a schema out of its checks. Here, each result that can
+//! be read enters the history, and any other response keeps the run from being valid.
 
 use super::envelope::{Body, Envelope};
 use super::generator::{Operation, Step};
-use crate::history::Value;
+use crate::history::{Map, Value};
 use crate::workload::MaelstromWorkload;
 
 pub(super) const NOT_SUPPORTED: i64 = 10;
@@ -27,8 +28,55 @@ pub(super) enum Answer {
     Refused,
     /// A timeout, or an error that is not definite.
     Unknown,
-    /// The text says what was expected.
-    Malformed(String),
+    /// The response breaks its schema. `why` says what was expected.
+    Malformed { why: String, content: Content },
+}
+
+/// What a malformed response says about its operation.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Content {
+    /// The value of the `ok` event.
+    Result(Value),
+    /// A result that no correct node returns, and that the history has no form for.
+    Garbage,
+    Nothing,
+}
+
+impl Answer {
+    /// Returns the value of the `ok` event.
+    pub(super) fn find_result(&self) -> Option<&Value> {
+        match self {
+            Answer::Ok(value)
+            | Answer::Malformed {
+                content: Content::Result(value),
+                ..
+            } => Some(value),
+            _ => None,
+        }
+    }
+
+    /// Makes a success malformed if `form` has failed, but keeps its result.
+    pub(super) fn with_form(self, form: Result<(), String>) -> Answer {
+        match (self, form) {
+            (Answer::Ok(value), Err(why)) => Answer::Malformed {
+                why,
+                content: Content::Result(value),
+            },
+            (answer, _) => answer,
+        }
+    }
+
+    fn unreadable(why: String) -> Answer {
+        let content = Content::Nothing;
+        Answer::Malformed { why, content }
+    }
+
+    fn garbage(expected: &str, found: &Value) -> Answer {
+        Answer::Malformed {
+            why: format!("expected {expected}, found {}", found.to_short_text()),
+            content: Content::Garbage,
+        }
+    }
 }
 
 /// Interprets the response to the first request of `operation`.
@@ -48,9 +96,12 @@ pub(super) fn interpret_response(
         (Some(code), _) => classify_error(code),
         (None, _) => {
             let field = name_result_field(workload, operation);
-            let result = check_fields(request, field, &body)
-                .and_then(|()| read_result(workload, operation, field, &body));
-            result.map_or_else(Answer::Malformed, Answer::Ok)
+            if let Err(why) = check_required_fields(request, field, &body) {
+                return Answer::unreadable(why);
+            }
+
+            let answer = read_result(workload, operation, field, &body);
+            answer.with_form(check_fields(request, field, &body))
         }
     }
 }
@@ -62,10 +113,8 @@ pub(super) fn interpret_acknowledgement(request: &str, response: &Envelope) -> A
         return classify_error(code);
     }
 
-    match check_fields(request, None, &body) {
-        Ok(()) => Answer::Ok(Value::Nil),
-        Err(why) => Answer::Malformed(why),
-    }
+    // No check depends on this response.
+    Answer::Ok(Value::Nil).with_form(check_fields(request, None, &body))
 }
 
 /// An error without a code counts as a timeout, which has the code 0.
@@ -108,18 +157,27 @@ pub(super) fn check_fields(
     result: Option<&str>,
     body: &Body<'_>,
 ) -> Result<(), String> {
+    check_required_fields(request, result, body)?;
+
+    let is_known = |field: &str| RESERVED_FIELDS.contains(&field) || result == Some(field);
+    match body.list_fields().find(|field| !is_known(field)) {
+        Some(field) => Err(format!("`{request}_ok` has no field `{field}`")),
+        None => Ok(()),
+    }
+}
+
+fn check_required_fields(
+    request: &str,
+    result: Option<&str>,
+    body: &Body<'_>,
+) -> Result<(), String> {
     let expected = format!("{request}_ok");
     if body.get::<String>("type").as_ref() != Some(&expected) {
         return Err(format!("expected the type `{expected}` or `error`"));
     }
 
-    if let Some(field) = result.filter(|field| body.raw(field).is_none()) {
-        return Err(format!("expected the field `{field}`"));
-    }
-
-    let is_known = |field: &str| RESERVED_FIELDS.contains(&field) || result == Some(field);
-    match body.list_fields().find(|field| !is_known(field)) {
-        Some(field) => Err(format!("`{expected}` has no field `{field}`")),
+    match result.filter(|field| body.raw(field).is_none()) {
+        Some(field) => Err(format!("expected the field `{field}`")),
         None => Ok(()),
     }
 }
@@ -139,98 +197,125 @@ pub(super) fn check_message_id(body: &Body<'_>) -> Result<(), String> {
     }
 }
 
+/// The check of the history finds a wrong value that has the right shape.
 fn read_result(
     workload: MaelstromWorkload,
     operation: &Operation,
     field: Option<&str>,
     body: &Body<'_>,
-) -> Result<Value, String> {
+) -> Answer {
     let Some(field) = field else {
-        return Ok(operation.input());
+        return Answer::Ok(operation.input());
     };
 
     let value = body.value(field).unwrap_or_default();
-    let expect = |shape: &str| format!("expected {shape} as `{field}`");
+    let reject = |shape: &str| Answer::garbage(&format!("{shape} as `{field}`"), &value);
     let is_counter = matches!(
         workload,
         MaelstromWorkload::GCounter | MaelstromWorkload::PnCounter
     );
-    let wrap = |step: Vec<Value>| Value::from(vec![Value::from(step)]);
 
     match (operation, &value) {
-        (Operation::Read | Operation::FinalRead, Value::Int(_)) if is_counter => Ok(value),
-        (Operation::Read | Operation::FinalRead, _) if is_counter => Err(expect("an integer")),
+        (Operation::Read | Operation::FinalRead, Value::Int(_)) if is_counter => Answer::Ok(value),
+        (Operation::Read | Operation::FinalRead, _) if is_counter => reject("an integer"),
         // Go prints an empty list as null, which Maelstrom accepts.
-        (Operation::Read | Operation::FinalRead, Value::Nil) => Ok(Vec::new().into()),
-        (Operation::Read | Operation::FinalRead, Value::List(_)) => Ok(value),
-        (Operation::Read | Operation::FinalRead, _) => Err(expect("a list")),
+        (Operation::Read | Operation::FinalRead, Value::Nil) => Answer::Ok(Vec::new().into()),
+        (Operation::Read | Operation::FinalRead, Value::List(_)) => Answer::Ok(value),
+        (Operation::Read | Operation::FinalRead, _) => reject("a list"),
 
         (Operation::Send { key, message }, Value::Int(_)) => {
             let placed = Value::new_pair(value, Value::Int(*message));
-            Ok(wrap(vec!["send".into(), key.as_str().into(), placed]))
+            Answer::Ok(wrap_step(vec!["send".into(), key.as_str().into(), placed]))
         }
-        (Operation::Send { .. }, _) => Err(expect("an integer")),
-        (Operation::Poll, _) => match read_polled_messages(&value) {
-            Some(messages) => Ok(wrap(vec!["poll".into(), messages])),
-            None => Err(expect(
-                "an object with a list of [offset, message] for each key",
-            )),
-        },
-        (Operation::Assign(_), _) => match body.get::<BTreeMap<String, i64>>(field) {
-            Some(_) => Ok(operation.input()),
-            None => Err(expect("an object with an integer for each key")),
-        },
+        (Operation::Send { .. }, _) => reject("an integer"),
 
-        (Operation::Transaction(steps), _) => read_transaction(workload, steps, &value)
-            .ok_or_else(|| expect("the steps of the request, with the results of the reads,")),
-        _ => Ok(value),
+        // Go also prints an empty map as null, which Maelstrom rejects.
+        (Operation::Poll, Value::Nil) => {
+            read_polled_messages(&[]).with_form(Err(format!("expected an object as `{field}`")))
+        }
+        (Operation::Poll, Value::Map(logs)) => read_polled_messages(logs),
+        (Operation::Assign(_), Value::Nil) => {
+            Answer::Ok(operation.input()).with_form(Err(format!("expected an object as `{field}`")))
+        }
+        (Operation::Assign(_), Value::Map(offsets)) => read_committed_offsets(operation, offsets),
+        (Operation::Poll | Operation::Assign(_), _) => reject("an object"),
+
+        (Operation::Transaction(steps), Value::List(_) | Value::Nil) => {
+            read_transaction(workload, steps, value)
+        }
+        (Operation::Transaction(_), _) => reject("a list"),
+        _ => Answer::Ok(value),
     }
 }
 
-/// Returns the messages without the keys that have none.
-fn read_polled_messages(value: &Value) -> Option<Value> {
-    let Value::Map(logs) = value else {
-        return None;
-    };
+fn wrap_step(step: Vec<Value>) -> Value {
+    Value::from(vec![Value::from(step)])
+}
 
-    let is_message = |pair: &Value| matches!(pair.as_pair(), Some((Value::Int(_), _)));
+/// The result lacks the keys without messages.
+fn read_polled_messages(logs: &[(Value, Value)]) -> Answer {
+    let is_garbage = |pair: &&Value| !matches!(pair.as_pair(), Some((Value::Int(_), _)));
+
     let mut entries = Vec::new();
-    for (key, messages) in logs.iter() {
-        match messages {
-            Value::Nil => {}
-            Value::List(list) if list.is_empty() => {}
-            Value::List(list) if list.iter().all(is_message) => {
-                entries.push((key.clone(), messages.clone()));
-            }
-            _ => return None,
+    for (key, messages) in logs {
+        let list = match messages {
+            Value::Nil => continue,
+            Value::List(list) => list,
+            _ => return Answer::garbage("a list of [offset, message] for each key", messages),
+        };
+
+        if let Some(pair) = list.iter().find(is_garbage) {
+            return Answer::garbage("[offset, message] with an integer as the offset", pair);
+        }
+        if !list.is_empty() {
+            entries.push((key.clone(), messages.clone()));
         }
     }
 
-    crate::history::Map::new(entries).ok().map(Value::Map)
+    let logs = Map::new(entries).expect("the keys come from one object");
+    Answer::Ok(wrap_step(vec!["poll".into(), Value::Map(logs)]))
+}
+
+/// No check depends on these offsets, so null for a key without one only breaks the schema.
+fn read_committed_offsets(operation: &Operation, offsets: &Map) -> Answer {
+    const EXPECTED: &str = "an integer as the offset of each key";
+
+    let mut form = Ok(());
+    for (_, offset) in offsets.iter() {
+        match offset {
+            Value::Int(_) => {}
+            Value::Nil => form = Err(format!("expected {EXPECTED}")),
+            _ => return Answer::garbage(EXPECTED, offset),
+        }
+    }
+
+    Answer::Ok(operation.input()).with_form(form)
 }
 
 /// Maelstrom accepts a response that omits or changes steps, and then checks another transaction.
-fn read_transaction(workload: MaelstromWorkload, steps: &[Step], value: &Value) -> Option<Value> {
-    let is_integer = |value: &Value| matches!(value, Value::Int(_));
+fn read_transaction(workload: MaelstromWorkload, steps: &[Step], value: Value) -> Answer {
     let has_lists = workload == MaelstromWorkload::TxnListAppend;
-
-    let matches_step = |(step, returned): (&Step, &Value)| {
-        let [_, _, result] = returned.elements_of_list() else {
-            return false;
-        };
-
-        let has_legal_result = match (step.value, result) {
-            (Some(written), _) => *result == Value::Int(written),
-            (None, Value::Nil) => true,
-            (None, Value::List(list)) => has_lists && list.iter().all(is_integer),
-            (None, _) => !has_lists && is_integer(result),
-        };
-        has_legal_result && *returned == step.describe(result.clone())
-    };
-
     let returned = value.elements_of_list();
-    let is_same = returned.len() == steps.len() && steps.iter().zip(returned).all(matches_step);
-    is_same.then(|| value.clone())
+    let mut is_same = returned.len() == steps.len();
+
+    for (step, returned) in steps.iter().zip(returned) {
+        let result = returned.elements_of_list().last().cloned();
+        let expected = step.value.map(Value::Int).or(result).unwrap_or_default();
+        let is_list = matches!(expected, Value::Nil | Value::List(_));
+
+        if *returned != step.describe(expected.clone()) {
+            is_same = false;
+        } else if has_lists && step.value.is_none() && !is_list {
+            let shape = format!("a list or null in the read of key {}", step.key);
+            return Answer::garbage(&shape, &expected);
+        }
+    }
+
+    if !is_same {
+        let why = "expected the steps of the request, with the results of the reads, as `txn`";
+        return Answer::unreadable(why.to_owned());
+    }
+    Answer::Ok(value)
 }
 
 #[cfg(test)]
@@ -250,7 +335,10 @@ mod tests {
 
         match interpret_response(workload, operation, &response) {
             Answer::Ok(value) => value.to_string(),
-            Answer::Malformed(_) => "Malformed".to_owned(),
+            Answer::Malformed { content, .. } => match content {
+                Content::Result(value) => format!("malformed {value}"),
+                other => format!("{other:?}"),
+            },
             other => format!("{other:?}"),
         }
     }
@@ -288,13 +376,13 @@ mod tests {
                 "[2,1]",
             ),
             (r#"{"type": "read_ok", "messages": null}"#, "[]"),
-            (r#"{"type": "read_ok", "messages": 1}"#, "Malformed"),
-            (r#"{"type": "read_ok", "value": []}"#, "Malformed"),
+            (r#"{"type": "read_ok", "messages": 1}"#, "Garbage"),
+            (r#"{"type": "read_ok", "value": []}"#, "Nothing"),
             (
                 r#"{"type": "read_ok", "messages": [], "more": 1}"#,
-                "Malformed",
+                "malformed []",
             ),
-            (r#"{"type": "read", "messages": []}"#, "Malformed"),
+            (r#"{"type": "read", "messages": []}"#, "Nothing"),
         ];
 
         for (body, expected) in cases {
@@ -308,19 +396,20 @@ mod tests {
         let step = |f, value| Step { f, key: 7, value };
         let operation = Operation::Transaction(vec![step("append", Some(1)), step("r", None)]);
         let cases = [
-            (r#"[["append",7,1],["r",7,[1]]]"#, true),
-            (r#"[["append",7,1],["r",7,null]]"#, true),
-            (r#"[["append",7,1]]"#, false),
-            (r#"[["append",7,2],["r",7,[1]]]"#, false),
-            (r#"[["append",7,1],["r",8,[1]]]"#, false),
-            (r#"[["append",7,1],["r",7,1]]"#, false),
-            (r#"[["append",7,1],["r",7,["1"]]]"#, false),
+            (r#"[["append",7,1],["r",7,[1]]]"#, None),
+            (r#"[["append",7,1],["r",7,null]]"#, None),
+            (r#"[["append",7,1],["r",7,["1"]]]"#, None),
+            (r#"[["append",7,1]]"#, Some("Nothing")),
+            (r#"[["append",7,2],["r",7,[1]]]"#, Some("Nothing")),
+            (r#"[["append",7,1],["r",8,[1]]]"#, Some("Nothing")),
+            (r#"[["append",7,1],["r",7,1]]"#, Some("Garbage")),
+            (r#""done""#, Some("Garbage")),
         ];
 
-        for (steps, is_legal) in cases {
+        for (steps, defect) in cases {
             let body = format!(r#"{{"type": "txn_ok", "txn": {steps}}}"#);
             let found = interpret(MaelstromWorkload::TxnListAppend, &operation, &body);
-            assert_eq!(found, if is_legal { steps } else { "Malformed" });
+            assert_eq!(found, defect.unwrap_or(steps));
         }
     }
 }

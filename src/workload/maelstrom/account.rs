@@ -1,9 +1,9 @@
 //! What the clients of a program know beyond their history.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use crate::base::NodeId;
-use crate::process::RequestId;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct ClientAccount {
@@ -17,6 +17,28 @@ pub(crate) struct ClientAccount {
     pub(crate) classes: Vec<Option<OperationClass>>,
     /// The nodes at which a read after the recovery has succeeded.
     pub(crate) finally_read: BTreeSet<NodeId>,
+    /// Results that no correct node returns, and that the history has no form for.
+    pub(crate) garbage: Option<OmittedResponses>,
+    /// Responses from which a client could take no result.
+    pub(crate) unreadable: Option<OmittedResponses>,
+}
+
+/// Responses that the history lacks, with the first one as an example.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct OmittedResponses {
+    pub(crate) count: u64,
+    /// The position of the example among all invocations.
+    pub(crate) operation: usize,
+    pub(crate) example: String,
+}
+
+/// The evidence that a program does not flush its stdout. The stronger one comes first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum HeldOutput {
+    /// The runner has seen the output.
+    Seen,
+    /// The program has printed nothing.
+    Possible,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -51,10 +73,28 @@ pub(crate) struct MessageCounts {
     pub(crate) servers: u64,
 }
 
-impl ClientAccount {
-    /// A response to an earlier request is only late. The id 0 stands for a missing `in_reply_to`.
-    pub(crate) fn count_stray_response(&mut self, id: RequestId) {
-        self.responses_without_id += u64::from(id == RequestId(0));
+impl OmittedResponses {
+    pub(crate) fn add(all: &mut Option<Self>, operation: usize, describe: impl FnOnce() -> String) {
+        let create = || OmittedResponses {
+            count: 0,
+            operation,
+            example: describe(),
+        };
+        all.get_or_insert_with(create).count += 1;
+    }
+}
+
+/// The text follows the name of the program.
+impl fmt::Display for HeldOutput {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let evidence = match self {
+            HeldOutput::Seen => "kept output in the buffer of its stdout",
+            HeldOutput::Possible => "printed no answer, which may be in a buffer of its stdout",
+        };
+        write!(
+            f,
+            "{evidence}: stdout needs a flush after each message and its line break"
+        )
     }
 }
 

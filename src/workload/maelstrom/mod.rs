@@ -5,6 +5,7 @@ mod account;
 mod config;
 
 pub(crate) use account::{
-    ClientAccount, MessageCounts, OperationClass, RequestCounts, ServerAccount,
+    ClientAccount, HeldOutput, MessageCounts, OmittedResponses, OperationClass, RequestCounts,
+    ServerAccount,
 };
 pub(crate) use config::{MaelstromConfig, MaelstromWorkload, NeighbourLayout};

@@ -58,19 +58,6 @@ fn failure_names_node_time_and_stderr() {
 }
 
 #[test]
-fn endless_loop_ends_the_run() {
-    let folder = Folder::new("loop");
-    folder.write("node.sh", "echo spinning >&2; read turn; read never");
-
-    let ended = folder.atropos(
-        "maelstrom test --bin node.sh --runner lock-step --interpreter sh --node-count 1 \
-         --set program.turn_timeout=20ms --no-check-determinism --json",
-    );
-    let (_, detail) = find_check(&parse_results(&ended.with(1)), "program");
-    assert!(detail.contains("n0 did not wait for input"), "{detail}");
-}
-
-#[test]
 fn stderr_is_kept_with_simulated_times() {
     let Some(folder) = create_folder() else {
         return;

@@ -4,8 +4,11 @@
 #![cfg(unix)]
 
 mod commands;
+mod erasures;
 mod failures;
+mod limits;
 mod native;
+mod omissions;
 mod real_processes;
 mod servers;
 mod shortcuts;

@@ -159,7 +159,8 @@ fn crash_and_missing_flush_are_violations() {
             "crashes",
             "killed by the signal 11\nits last lines of stderr:\n| last words",
         ),
-        ("no-flush", "needs a flush"),
+        ("no-flush", "kept output in the buffer of its stdout"),
+        ("kills", "killed by the signal 9"),
         ("fails-later", "exited with the code 4"),
     ];
 
@@ -169,6 +170,20 @@ fn crash_and_missing_flush_are_violations() {
             "program",
         );
         assert!(detail.contains(reason), "{behaviour}: {detail}");
+    }
+}
+
+#[test]
+fn answers_in_the_buffer_of_the_c_library_are_named() {
+    let folder = create_folder(&PROBE);
+    folder.write("run.sh", "./node one-flush; echo ended >&2");
+
+    for program in ["node one-flush", "run.sh"] {
+        let ended = folder
+            .atropos(&format!("{ECHO} --json --bin {program}"))
+            .with(1);
+        let (_, detail) = find_check(&parse_results(&ended), "workload");
+        assert!(detail.contains("n0 kept output in the buffer"), "{detail}");
     }
 }
 

@@ -28,7 +28,7 @@ def answer(request, body):
     return {"echo": body["echo"]}
 "#;
 
-const ECHO: &str = "-w echo --node-count 1 --time-limit 3";
+pub(super) const ECHO: &str = "-w echo --node-count 1 --time-limit 3";
 
 /// `changes` can define `send` and `answer` again.
 pub(super) fn create_python_folder(changes: &str) -> Option<Folder> {
@@ -58,7 +58,7 @@ pub(super) fn test(folder: &Folder, flags: &str) -> Ended {
     ))
 }
 
-fn find_detail(ended: &Ended, check: &str) -> String {
+pub(super) fn find_detail(ended: &Ended, check: &str) -> String {
     find_check(&parse_results(ended), check).1
 }
 
@@ -176,7 +176,7 @@ fn stdout_of_python_needs_a_flush() {
     };
 
     let detail = find_detail(&test(&folder, ECHO).with(1), "program");
-    assert!(detail.contains("needs a flush"), "{detail}");
+    assert!(detail.contains("kept output in the buffer"), "{detail}");
     test(
         &folder,
         &format!("{ECHO} --set program.buffered_stdout=false"),
@@ -192,6 +192,55 @@ fn stdout_of_python_needs_a_flush() {
         folder.write("node.py", format!("{remedy}\n{source}"));
         test(&folder, ECHO).with(0);
     }
+}
+
+#[test]
+fn answers_that_stay_in_the_buffer_are_named() {
+    const SEEN: &str = "n0 kept output in the buffer of its stdout";
+    const POSSIBLE: &str = "n0 printed no answer, which may be in a buffer";
+
+    let cases = [
+        ("print(line)", Some(SEEN)),
+        ("print(line, end='', flush=True)", Some(SEEN)),
+        ("own.write(line + '\\n')", Some(POSSIBLE)),
+        ("body['in_reply_to'] < 3 and print(line, flush=True)", None),
+    ];
+
+    for (statement, expected) in cases {
+        let send = format!(
+            "import io
+own = io.TextIOWrapper(sys.stdout.buffer)
+def send(src, dest, body):
+    line = json.dumps({{'src': src, 'dest': dest, 'body': body}})
+    if body['type'] == 'init_ok': print(line, flush=True)
+    else: {statement}"
+        );
+        let Some(folder) = create_python_folder(&send) else {
+            return;
+        };
+
+        let detail = find_detail(&test(&folder, ECHO).with(1), "workload");
+        let found = [SEEN, POSSIBLE]
+            .into_iter()
+            .find(|text| detail.contains(text));
+        assert_eq!(found, expected, "{detail}");
+    }
+}
+
+#[test]
+fn javascript_answer_without_a_line_break_is_named() {
+    let node = r#"require("readline").createInterface(process.stdin).on("line", (line) => {
+  const { src, dest, body } = JSON.parse(line);
+  const answer = { type: `${body.type}_ok`, in_reply_to: body.msg_id, echo: body.echo };
+  process.stdout.write(JSON.stringify({ src: dest, dest: src, body: answer }));
+  if (body.type === "init") process.stdout.write("\n");
+});"#;
+    let Some(folder) = create_folder("node", "node.js", node) else {
+        return;
+    };
+
+    let detail = find_detail(&test(&folder, ECHO).with(1), "workload");
+    assert!(detail.contains("n0 kept output in the buffer"), "{detail}");
 }
 
 #[test]

@@ -461,9 +461,44 @@ fn explanation_names_the_writes_that_a_crash_has_lost() {
         "{out}"
     );
     assert!(out.contains("unsynced changes of `data/set.log`"), "{out}");
+    assert!(
+        out.contains("At 1s, a crash erased the memory and the unsynced writes of n0"),
+        "{out}"
+    );
 
     let results = parse_results(&folder.atropos("run test.toml --json"));
     assert!(results["losses"]["lost"].as_u64() > Some(0), "{results:#}");
+}
+
+#[test]
+fn element_that_another_server_has_is_no_lost_write() {
+    let folder = create_stores(2, "", "");
+    let results = parse_results(&folder.atropos("run test.toml --json").with(1));
+
+    assert!(results["program"]["workload"]["lost"].as_u64() > Some(0));
+    assert_eq!(results["losses"]["lost"], 0, "{results:#}");
+}
+
+#[test]
+fn garbage_and_silence_of_a_client_are_named() {
+    let folder = create_stores(1, "", "");
+
+    for (mistake, code, reason) in [
+        ("garbles", 1, r#"expected a list as `value`, found "junk""#),
+        (
+            "silent",
+            3,
+            "c0 printed no answer, which may be in a buffer",
+        ),
+    ] {
+        let set = format!("--set servers.client_arguments=['{mistake}']");
+        let ended = folder
+            .atropos(&format!("run test.toml --json {set}"))
+            .with(code);
+
+        let (_, detail) = find_check(&parse_results(&ended), "requests");
+        assert!(detail.contains(reason), "{detail}");
+    }
 }
 
 #[test]

@@ -31,6 +31,10 @@ var behaviours = map[string]func(){
 	"files":    useFiles,
 	"no-files": findNoFiles,
 
+	// These nodes are correct natively, but need preemption.
+	"select": func() { spinInSelect(func() {}) },
+	"watch":  func() { spinInSelect(func() { time.Now() }) },
+
 	// These nodes fail.
 	"panic":    func() { panic("last words") },
 	"words":    func() { fmt.Print("no line break"); os.Exit(0) },
@@ -141,6 +145,25 @@ func pollClock() {
 
 	for time.Since(start) < 50*time.Millisecond {
 	}
+}
+
+// spinInSelect hands work to a goroutine that polls its channel, and calls idle in between.
+func spinInSelect(idle func()) {
+	work := make(chan bool)
+
+	go func() {
+		for {
+			select {
+			case <-work:
+				return
+			default:
+				idle()
+			}
+		}
+	}()
+
+	time.Sleep(time.Millisecond)
+	work <- true
 }
 
 func recurse(depth int) int {

@@ -13,8 +13,8 @@ fn check_counter(text: &str) -> WorkloadReport {
 }
 
 #[test]
-fn only_final_reads_are_checked() {
-    let history = "0 add 3 -> 3; 0 add 4 -> fail; 0 read nil -> 99";
+fn only_final_reads_must_be_current() {
+    let history = "0 add 3 -> 3; 0 add 4 -> fail; 0 read nil -> 0";
     assert_eq!(check_counter(history).verdict, Verdict::Unknown);
 
     let report = check_counter(&format!(

@@ -1,4 +1,5 @@
-//! Replaces the few functions of other libraries that matter although they make no system call.
+//! Replaces the few functions of other libraries that matter although they make no system call, and
+//! looks into the C library's buffer of stdout.
 
 use core::ffi::{CStr, c_char, c_int, c_void};
 use core::sync::atomic::{AtomicPtr, Ordering};
@@ -12,6 +13,23 @@ use crate::threads;
 #[link(name = "dl")]
 unsafe extern "C" {
     fn dlsym(handle: isize, name: *const c_char) -> *mut c_void;
+
+    static mut _IO_2_1_stdout_: Stream;
+}
+
+/// The start of glibc's `FILE`. Macros such as `putc_unlocked` have frozen its layout.
+#[repr(C)]
+struct Stream {
+    _flags: c_int,
+    _read_pointers: [usize; 3],
+    write_base: usize,
+    write_pointer: usize,
+}
+
+pub(crate) fn has_buffered_stdout() -> bool {
+    // SAFETY: the stream lives as long as the process, and only the thread with the baton runs.
+    let stream = unsafe { (&raw const _IO_2_1_stdout_).read_volatile() };
+    stream.write_pointer > stream.write_base
 }
 
 /// The function that a hook has replaced. It takes one word, and returns a `T`.

@@ -9,7 +9,7 @@ use crate::model::family::{FIRST, Member, SIGCHLD};
 use crate::model::scheduler::{ThreadId, Wait, Wakeup};
 use crate::model::spin::Poll;
 use crate::model::wire::{Request, Slot};
-use crate::signals::SIG_IGN;
+use crate::signals::{SIG_IGN, SIGKILL};
 use crate::state::{Process, with};
 use crate::threads::{self, CLONE_CHILD_SETTID, CLONE_THREAD};
 use crate::traps::Context;
@@ -174,6 +174,10 @@ fn find_ended_child(
         .get_or_insert_with(|| kernel::wait_for_child(real_id));
     if forgets {
         *child = Member::default();
+    }
+
+    if status & 0x7f == SIGKILL {
+        process.link.say(format_args!("killed"));
     }
     Ok(Some((id, status)))
 }

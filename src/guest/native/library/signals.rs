@@ -11,7 +11,7 @@ use crate::state::{Process, with};
 use crate::traps::Context;
 use crate::{link, threads, time};
 
-const SIGKILL: i32 = 9;
+pub(crate) const SIGKILL: i32 = 9;
 pub(crate) const SIGSEGV: i32 = 11;
 pub(crate) const SIGPIPE: i32 = 13;
 const SIGSTOP: i32 = 19;
@@ -158,6 +158,10 @@ pub(crate) fn kill_thread(thread: i32, signal: i32) -> Result {
 
 /// Makes `signal` pending for `thread`, or else for any thread.
 pub(crate) fn post(process: &mut Process, signal: i32, thread: Option<ThreadId>) -> Result {
+    if signal == SIGKILL {
+        process.link.say(format_args!("kills"));
+    }
+
     let is_ignored = is_ignored(process, signal);
     let threads = &mut process.threads.by_id;
     let pending = match thread {

@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 use core::sync::atomic::{AtomicU32, Ordering};
 
 use crate::call::{Call, Pointer};
-use crate::kernel::{self, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::model::clock::{ClockKind, MICROSECOND};
 use crate::model::scheduler::{Checkpoint, Preemption, ThreadId, Wait, Wakeup};
 use crate::model::spin::{Poll, SpinDetector};
 use crate::state::{self, Process, with};
 use crate::traps::Context;
-use crate::{futex, processes, signals, turns};
+use crate::{futex, link, processes, signals, turns};
 
 pub(crate) const CLONE_THREAD: usize = 0x0001_0000;
 const CLONE_PARENT_SETTID: usize = 0x0010_0000;
@@ -41,7 +41,6 @@ pub(crate) struct Thread {
 pub(crate) struct Threads {
     pub(crate) by_id: BTreeMap<ThreadId, Thread>,
     spare_batons: Vec<Baton>,
-    has_reported_threads: bool,
     has_reported_spin: bool,
 }
 
@@ -50,7 +49,6 @@ impl Threads {
         let mut threads = Threads {
             by_id: BTreeMap::new(),
             spare_batons: Vec::new(),
-            has_reported_threads: false,
             has_reported_spin: false,
         };
 
@@ -219,14 +217,15 @@ pub(crate) fn create_thread(call: &Call, context: &Context) -> Result {
     let select = |flag, index| (flags & flag != 0).then(|| call.pointer(index));
 
     let baton = with(|process| process.threads.take_baton());
-    context.start_thread(&call.with(0, flags & !ID_FLAGS), baton)?;
+    let started = context.start_thread(&call.with(0, flags & !ID_FLAGS), baton);
+    if matches!(started, Err(Errno::AGAIN)) {
+        link::refuse(format_args!(
+            "cannot start a thread, because the machine has too many: raise `ulimit -u`"
+        ));
+    }
+    started?;
 
     let id = with(|process| {
-        if !process.threads.has_reported_threads {
-            process.threads.has_reported_threads = true;
-            process.link.say(format_args!("threads"));
-        }
-
         let id = process.node.take_id();
         let end_marker = select(CLONE_CHILD_CLEARTID, 3);
         process

@@ -12,7 +12,7 @@ use crate::model::turn::{Input, Turn, format_stdin};
 use crate::model::wire::{self, Request, Slot};
 use crate::signals::{self, MAX_SIGNAL, to_set};
 use crate::state::Process;
-use crate::{futex, kernel, link, processes, readiness, time};
+use crate::{futex, hooks, kernel, link, processes, readiness, time};
 
 const MUST_WAIT: u32 = 0;
 const MAY_RUN: u32 = 1;
@@ -24,6 +24,9 @@ pub(crate) fn wait_for_work(process: &mut Process) {
         process.timers.find_next_deadline(),
     ];
     let deadline = deadlines.into_iter().flatten().min();
+
+    let has_buffered_bytes = hooks::has_buffered_stdout();
+    process.link.output.report_buffer(has_buffered_bytes);
 
     let family = &process.node.family;
     let changes = family.changes;

@@ -4,6 +4,7 @@
 
 const inbox = require("./inbox.js");
 const lockstep = require("./lockstep.js");
+const stdout = require("./stdout.js");
 
 const NS_PER_MS = 1_000_000n;
 /** No two readings of a real clock are equal, and programs rely on that for ids. */
@@ -55,7 +56,7 @@ function readWallNs() {
  * @param {bigint} [deadlineNs]
  */
 function waitForTurn(deadlineNs) {
-  beginTurn(lockstep.endTurn(deadlineNs));
+  beginTurn(lockstep.endTurn(deadlineNs, stdout.isUnflushed()));
 }
 
 /**

@@ -3,6 +3,7 @@
 "use strict";
 
 const { inspect } = require("node:util");
+const lockstep = require("./lockstep.js");
 const { intercept, replace } = require("./patch.js");
 const stackTraces = require("./stack_traces.js");
 const stdout = require("./stdout.js");
@@ -12,6 +13,8 @@ const unsupported = require("./unsupported.js");
 /** The exit codes of Node.js. */
 const UNCAUGHT_ERROR = 1;
 const ERROR_IN_ERROR_HANDLER = 7;
+
+const SIGKILL = 9;
 
 const realPid = process.pid;
 
@@ -70,6 +73,10 @@ function handleUncaught(callListeners, error) {
 function exitWithError(error, code) {
   stdout.logs.finishLine();
   stdout.logs.write(`Uncaught ${stackTraces.removeFolder(inspect(error))}\n`);
+
+  if (unsupported.isRefusal(error)) {
+    lockstep.writeLine(`refused has failed, because ${error.message}`);
+  }
   process.exit(code);
 }
 
@@ -91,6 +98,10 @@ function kill(killForReal, pid, signal = "SIGTERM") {
   if (typeof signal === "string" && process.listenerCount(signal) > 0) {
     timers.setImmediate(() => Reflect.apply(process.emit, process, [signal, signal]));
     return true;
+  }
+
+  if (signal === "SIGKILL" || signal === SIGKILL) {
+    lockstep.writeLine("kills");
   }
 
   stdout.flush();

@@ -24,6 +24,7 @@ const readBuffer = Buffer.allocUnsafe(BUFFER_SIZE);
 let unread = Buffer.alloc(0);
 let unwritten = "";
 let messages = 0;
+let wasUnflushed = false;
 
 /**
  * Returns the first turn.
@@ -44,8 +45,14 @@ function open(alreadyRead) {
 /**
  * Ends this turn, and returns the next one.
  * @param {bigint | undefined} deadlineNs
+ * @param {boolean} isUnflushed Whether stdout keeps output.
  */
-function endTurn(deadlineNs) {
+function endTurn(deadlineNs, isUnflushed) {
+  if (isUnflushed !== wasUnflushed) {
+    wasUnflushed = isUnflushed;
+    writeLine(isUnflushed ? "unflushed" : "flushed");
+  }
+
   writeLine(deadlineNs === undefined ? "idle" : `idle ${deadlineNs}`);
   flush();
 

@@ -41,8 +41,12 @@ class Output {
     }
   }
 
+  hasOpenLine() {
+    return this.#partialLine !== "";
+  }
+
   finishLine() {
-    if (this.#partialLine !== "") {
+    if (this.hasOpenLine()) {
       this.write("\n");
     }
   }
@@ -50,9 +54,15 @@ class Output {
 
 const messages = new Output("send");
 const logs = new Output("log");
+const messageStream = createStream(messages, 1);
 
 function install() {
-  replace(process, { stdout: createStream(messages, 1), stderr: createStream(logs, 2) });
+  replace(process, { stdout: messageStream, stderr: createStream(logs, 2) });
+}
+
+/** A stream keeps its output after `cork`. */
+function isUnflushed() {
+  return messages.hasOpenLine() || messageStream.writableLength > 0;
 }
 
 /**
@@ -82,4 +92,4 @@ function flush() {
   lockstep.flush();
 }
 
-module.exports = { messages, logs, install, flush };
+module.exports = { messages, logs, install, isUnflushed, flush };

@@ -5,6 +5,7 @@
 
 const { replace } = require("./patch.js");
 
+const CODE = "ERR_ATROPOS_UNSUPPORTED";
 const NETWORK_ADVICE = "nodes communicate through messages on stdin and stdout";
 const THREAD_ADVICE = "it would run in real time; do the work in the main thread";
 
@@ -95,7 +96,15 @@ function refuse(target, names, feature, advice) {
  */
 function createError(feature, advice) {
   const error = new Error(`atropos cannot simulate ${feature}: ${advice}`);
-  return Object.assign(error, { code: "ERR_ATROPOS_UNSUPPORTED" });
+  return Object.assign(error, { code: CODE });
+}
+
+/**
+ * @param {unknown} error
+ * @returns {error is Error}
+ */
+function isRefusal(error) {
+  return error instanceof Error && Reflect.get(error, "code") === CODE;
 }
 
 module.exports = {
@@ -106,4 +115,5 @@ module.exports = {
   patchWorkers,
   refuse,
   createError,
+  isRefusal,
 };

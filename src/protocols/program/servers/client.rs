@@ -3,6 +3,7 @@
 //! A [`MaelstromClient`] chooses the operations and records the history. The program stands where that
 //! client expects a node: it gets the body of each request as a line, and prints that of the response.
 
+use std::cell::RefMut;
 use std::rc::Rc;
 
 use serde_json::json;
@@ -12,6 +13,7 @@ use super::super::envelope::{Body, Endpoint, Envelope};
 use super::super::node::ProgramNode;
 use super::super::responses::TEMPORARILY_UNAVAILABLE;
 use super::super::stderr_tail::StderrTail;
+use super::super::stdout::StdoutWatch;
 use super::deployment::{Deployment, refuse_after};
 use super::node::{NO_REQUEST, ServerNode};
 use crate::base::long_text::shorten_message;
@@ -78,6 +80,7 @@ impl Client<ServerNode> for ServerClient {
             // The driver may wait forever, and a late answer would belong to the next request.
             (TIMEOUT, _) => {
                 self.log("atropos: the request has timed out", ctx);
+                self.watch_stdout(ctx).on_timeout();
                 self.request = None;
                 self.start_program(ctx);
                 self.relay(ctx, |workload, relay| workload.on_timer(timer, relay));
@@ -138,6 +141,7 @@ impl ServerClient {
         });
         host.write_line(PROGRAM, init.to_string());
         self.log("atropos: the client starts", ctx);
+        self.watch_stdout(ctx).on_start();
     }
 
     fn run(&mut self, ctx: &mut Context, act: impl FnOnce(&mut Host)) {
@@ -171,6 +175,9 @@ impl ServerClient {
                     self.refuse(&format!("printed `{}`: {why}", shorten_message(&line)), ctx);
                 }
             }
+            HostEvent::Output(_, Output::Unflushed(is_unflushed)) => {
+                self.watch_stdout(ctx).on_buffer(is_unflushed, ctx.now());
+            }
             HostEvent::Ended(_, failure, _) => self.refuse(&failure.to_string(), ctx),
             HostEvent::Disk(DiskEvent::Sync(_)) => {
                 if let Some(host) = &mut self.host {
@@ -200,7 +207,10 @@ impl ServerClient {
             Some("init_ok") if !self.is_ready => self.begin_requests(ctx),
             _ if !self.is_ready => return Err("expected the type `init_ok`".to_owned()),
             _ if self.request.is_none() => return Err("no request is open".to_owned()),
-            _ => self.accept_response(line, ctx),
+            _ => {
+                self.watch_stdout(ctx).on_line(ctx.now());
+                self.accept_response(line, ctx);
+            }
         }
         Ok(())
     }
@@ -220,7 +230,7 @@ impl ServerClient {
         if !std::mem::replace(&mut self.has_started_workload, true) {
             self.relay(ctx, |workload, relay| workload.start(relay));
         }
-        self.pass_request_on();
+        self.pass_request_on(ctx);
     }
 
     fn accept_response(&mut self, body: &str, ctx: &mut Context) {
@@ -251,17 +261,23 @@ impl ServerClient {
 
         if let Some((id, request)) = relay.request {
             self.request = Some((id, Some(request.body.to_string())));
-            self.pass_request_on();
+            self.pass_request_on(ctx);
         }
     }
 
-    fn pass_request_on(&mut self) {
+    fn pass_request_on(&mut self, ctx: &Context) {
         if self.is_ready
             && let Some(host) = &mut self.host
             && let Some(line) = self.request.as_mut().and_then(|(_, line)| line.take())
         {
             host.write_line(PROGRAM, line);
+            self.watch_stdout(ctx).on_request();
         }
+    }
+
+    fn watch_stdout(&self, ctx: &Context) -> RefMut<'_, StdoutWatch> {
+        let own = Endpoint::Client(ctx.id());
+        self.workload.cluster.watch_stdout(own)
     }
 
     fn log(&mut self, text: &str, ctx: &Context) {

@@ -133,7 +133,9 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         } = records.take();
 
         let report = ProgramReport::new(clients, deployment.segments.get(), logs, refusal);
-        report.with_servers(deployment.account.take(), client_logs)
+        report
+            .with_servers(deployment.account.take(), client_logs)
+            .with_held_output(cluster.find_held_output())
     };
     simulation
         .with_program_report(create_report)

@@ -292,6 +292,15 @@ static void crash(void) {
 
 static void omit_flush(void) { setvbuf(stdout, NULL, _IOFBF, 0); }
 
+static int flushes_only_init;
+
+static void flush_only_init(void) {
+    omit_flush();
+    flushes_only_init = 1;
+}
+
+static void kill_self(void) { raise(SIGKILL); }
+
 static void hang(void) {
     FILE *witness = fopen("pipe", "w");
     fprintf(witness, "ready\n");
@@ -308,7 +317,8 @@ static const struct {
     {"spins", spin_without_calls}, {"binds", bind_port},       {"steps", wait_on_both_clocks},
     {"io-uring", need_io_uring}, {"shares", use_shared_memory}, {"crashes", crash},
     {"no-flush", omit_flush},    {"hangs", hang},           {"names", look_up_own_name},
-    {"fails-later", fail_after_harmless_denial},
+    {"fails-later", fail_after_harmless_denial}, {"one-flush", flush_only_init},
+    {"kills", kill_self},
 };
 
 // atropos prints the fields of a body in the order of the alphabet.
@@ -323,6 +333,7 @@ static void answer(const char *line) {
         printf("\"type\":\"echo_ok\",\"echo\":\"%s\"}}\n", echo);
     } else {
         printf("\"type\":\"init_ok\"}}\n");
+        if (flushes_only_init) fflush(stdout);
     }
 }
 

@@ -1,7 +1,7 @@
 //! A server with a set of integers in a file, and its client for the workload `g-set`.
 //!
 //! `store serve [no-sync] [PEER...]`: after its answer, the server tries once to send an element to
-//! each peer. `store client`: the client uses the host that `init` suggests.
+//! each peer. `store client [garbles|silent]`: the client uses the host that `init` suggests.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -23,7 +23,7 @@ fn main() -> io::Result<()> {
 
     match arguments.first().map(String::as_str) {
         Some("serve") => serve(&arguments[1..]),
-        _ => run_client(),
+        _ => run_client(arguments.last().map_or("", String::as_str)),
     }
 }
 
@@ -124,7 +124,7 @@ fn call(connection: &mut Option<TcpStream>, host: &str, request: &str) -> io::Re
     Ok(response.to_owned())
 }
 
-fn run_client() -> io::Result<()> {
+fn run_client(mistake: &str) -> io::Result<()> {
     let mut lines = io::stdin().lines();
     let host = find_field(&lines.next().unwrap()?, "host").unwrap();
     let mut connection = None;
@@ -142,6 +142,10 @@ fn run_client() -> io::Result<()> {
             .map_or("read".to_owned(), |element| format!("add {element}"));
 
         match call(&mut connection, &host, &request) {
+            Ok(_) if mistake == "silent" => {}
+            Ok(elements) if mistake == "garbles" && elements.matches(',').count() % 3 == 2 => {
+                println!(r#"{{"type": "read_ok", "value": "junk"}}"#);
+            }
             Ok(response) if response == "ok" => println!(r#"{{"type": "add_ok"}}"#),
             Ok(elements) => println!(r#"{{"type": "read_ok", "value": {elements}}}"#),
             Err(error) => {

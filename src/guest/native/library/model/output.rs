@@ -20,6 +20,7 @@ pub(crate) struct Output {
     pub(crate) unsent: Vec<u8>,
     /// The bytes after the last line break of each stream.
     open_lines: [Vec<u8>; 2],
+    was_unflushed: bool,
 }
 
 impl Output {
@@ -47,6 +48,22 @@ impl Output {
             if !self.open_lines[stream as usize].is_empty() {
                 self.end_line(stream, OutputStream::Stderr);
             }
+        }
+
+        self.report_buffer(false);
+    }
+
+    /// Adds a line if stdout has begun or ceased to keep output.
+    pub(crate) fn report_buffer(&mut self, has_buffered_bytes: bool) {
+        let has_open_line = !self.open_lines[OutputStream::Stdout as usize].is_empty();
+        let is_unflushed = has_buffered_bytes || has_open_line;
+
+        if is_unflushed != self.was_unflushed {
+            self.was_unflushed = is_unflushed;
+            self.unsent.extend_from_slice(match is_unflushed {
+                true => b"unflushed\n",
+                false => b"flushed\n",
+            });
         }
     }
 

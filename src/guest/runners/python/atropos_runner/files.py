@@ -12,7 +12,7 @@ import os
 import sys
 from builtins import open as real_open
 
-from . import imports, pipes, scheduler
+from . import imports, link, pipes, scheduler
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -130,6 +130,8 @@ class BufferedStdout(BufferedFile):
 
     def write(self, data: Any) -> int:
         self.unflushed += data
+        if self.unflushed:
+            link.unflushed.add(id(self))
         if len(self.unflushed) > BUFFER_BYTES:
             self.flush()
 
@@ -138,6 +140,7 @@ class BufferedStdout(BufferedFile):
     def flush(self) -> None:
         data = bytes(self.unflushed)
         self.unflushed.clear()
+        link.unflushed.discard(id(self))
         if data:
             super().write(data)
 

@@ -70,6 +70,17 @@ def refuse(what: str, reason: str) -> NoReturn:
     raise OSError(errno.ENOTSUP, message)
 
 
+def excuse(error: BaseException) -> None:
+    """Keeps an uncaught error from counting as a violation if the runner or the machine caused it."""
+    if isinstance(error, MemoryError):
+        link.refuse("got no more memory from the machine: use fewer threads, or look for a leak")
+
+    # A library can wrap the error in one of its own.
+    for cause in (error, error.__cause__):
+        if isinstance(cause, OSError) and cause.strerror in _refusals:
+            link.refuse(f"has failed, because {cause.strerror}")
+
+
 def refuse_process(*arguments: object, **options: object) -> NoReturn:
     refuse("other processes", "they run in real time; use threads")
 

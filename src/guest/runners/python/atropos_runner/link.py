@@ -18,6 +18,10 @@ MAX_LINE_BYTES = 65 * 1024 * 1024
 # The records that survived on the disk. A damaged record is None.
 records: list[bytes | None] = []
 
+# The ids of the objects that keep output from stdout, such as a buffer or an open line.
+unflushed: set[int] = set()
+_was_unflushed = False
+
 events: BinaryIO
 output_fd = -1
 
@@ -52,6 +56,11 @@ def emit(lines: bytes) -> None:
 
 def end_turn(deadline_ns: int | None) -> list[bytes]:
     """Returns the next event: its name, MONO, WALL, and its argument if it has one."""
+    global _was_unflushed
+    if _was_unflushed != bool(unflushed):
+        _was_unflushed = not _was_unflushed
+        _output.extend(b"unflushed\n" if _was_unflushed else b"flushed\n")
+
     _output.extend(b"idle\n" if deadline_ns is None else b"idle %d\n" % deadline_ns)
     flush()
 
@@ -68,6 +77,12 @@ def flush() -> None:
             del _output[: real_write(output_fd, _output)]
     except BrokenPipeError:
         real_exit(0)
+
+
+def refuse(reason: str) -> None:
+    """Ends the run with a usage error. `reason` follows the name of the node."""
+    emit(f"refused {reason}\n".encode())
+    flush()
 
 
 def exit_process(code: int) -> NoReturn:

@@ -102,6 +102,11 @@ class Lines:
 
         if self is stdout:
             scheduler.is_line_open = bool(self.open_line)
+            if self.open_line:
+                link.unflushed.add(id(self))
+            else:
+                link.unflushed.discard(id(self))
+
             scheduler.active_ns = scheduler.now_ns
             scheduler.count_progress()
 

@@ -110,6 +110,7 @@ def _run_main(path: str) -> int:
         # The first frame is this function.
         error.__traceback__ = error.__traceback__ and error.__traceback__.tb_next
         sys.excepthook(type(error), error, error.__traceback__)
+        host.excuse(error)
         return 1
 
     return 0

@@ -121,7 +121,11 @@ def spawn(function: Callable[[], object]) -> Thread:
         baton = _spare_batons.pop()
     else:
         baton = Baton()
-        start_real_thread(_run_threads, (baton,))
+        try:
+            start_real_thread(_run_threads, (baton,))
+        except RuntimeError:
+            link.refuse("cannot start a thread, as the machine has too many: raise `ulimit -u`")
+            raise
 
     thread = Thread(baton)
     thread.tasks.append(function)

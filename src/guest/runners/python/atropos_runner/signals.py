@@ -131,6 +131,8 @@ def kill(pid: int, number: int) -> None:
 def raise_signal(number: int) -> None:
     handler = get_handler(number)
     if handler == _signal.SIG_DFL:
+        if number == _signal.SIGKILL:
+            link.emit(b"kills\n")
         link.flush()
         real_kill(real_getpid(), number)
     if not callable(handler):

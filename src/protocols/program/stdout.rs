@@ -1,0 +1,71 @@
+//! Notices answers that stay in the buffer of a program's stdout.
+//!
+//! Runners see the buffers of Python's `sys.stdout`, of Node.js and of the C library, and each line
+//! without a line break. A buffer of the program itself, such as Rust's `BufWriter`, shows only as
+//! silence.
+
+use crate::base::{SimDuration, SimTime};
+use crate::workload::HeldOutput;
+
+/// A program may flush after a batch or on a short timer.
+const MAX_DELAY_OF_FLUSH: SimDuration = SimDuration::from_secs(1);
+
+/// All times are on the monotonic clock of the program.
+#[derive(Default)]
+pub(super) struct StdoutWatch {
+    /// The time of the last line, or of the first byte that the buffer has kept since then.
+    unflushed_since: Option<SimTime>,
+    has_held_output: bool,
+
+    /// The request of the setup and its answer do not count.
+    has_request: bool,
+    has_printed: bool,
+    has_timed_out: bool,
+}
+
+impl StdoutWatch {
+    /// A new process has an empty buffer.
+    pub(super) fn on_start(&mut self) {
+        self.unflushed_since = None;
+    }
+
+    pub(super) fn on_request(&mut self) {
+        self.has_request = true;
+    }
+
+    pub(super) fn on_line(&mut self, now: SimTime) {
+        self.has_printed |= self.has_request;
+
+        if self.unflushed_since.is_some() {
+            self.on_buffer(true, now);
+        }
+    }
+
+    pub(super) fn on_buffer(&mut self, is_unflushed: bool, now: SimTime) {
+        if let Some(since) = self.unflushed_since {
+            self.has_held_output |= now >= since + MAX_DELAY_OF_FLUSH;
+        }
+
+        self.unflushed_since = is_unflushed.then_some(now);
+    }
+
+    /// A client has given up a request.
+    pub(super) fn on_timeout(&mut self) {
+        self.has_timed_out |= self.has_request;
+        self.has_held_output |= self.is_unflushed();
+    }
+
+    pub(super) fn is_unflushed(&self) -> bool {
+        self.unflushed_since.is_some()
+    }
+
+    pub(super) fn find_held_output(&self) -> Option<HeldOutput> {
+        if self.has_held_output {
+            Some(HeldOutput::Seen)
+        } else if self.has_timed_out && !self.has_printed {
+            Some(HeldOutput::Possible)
+        } else {
+            None
+        }
+    }
+}
