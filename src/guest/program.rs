@@ -26,8 +26,8 @@ settings! {
         /// first line (`#!`), or else follows from its extension. With `lock-step`, the default is to
         /// execute the program itself.
         pub(super) interpreter: Option<String> = None, KeyKind::Text;
-        /// Real time after which a process that does not become idle counts as an endless loop. A
-        /// WebAssembly module has a fixed number of instructions instead.
+        /// Real time after which a process that does not become idle ends the command with the exit
+        /// code 2. A WebAssembly module has a fixed number of instructions instead.
         pub(super) turn_timeout: SimDuration = "10s", KeyKind::TIMEOUT;
         /// Number of processors that a native program sees. Runtimes such as tokio start as many
         /// threads. One thread runs at a time in any case. The default is 8.

@@ -49,7 +49,8 @@ settings! {
         /// If true, another thread can take over at each system call, allocation or lock, and a
         /// thread can stall for up to 3 ms. Otherwise a thread runs until it waits or yields.
         pub(crate) preemption: bool = true;
-        /// Real time after which a process that does not become idle counts as an endless loop.
+        /// Real time after which a process that does not become idle ends the command with the exit
+        /// code 2.
         pub(super) turn_timeout: SimDuration = "30s", KeyKind::TIMEOUT;
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;
