@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::mem::ManuallyDrop;
 
 use super::config::EnvironmentConfig;
-use super::counters::{Counters, increase_counter};
+use super::counters::increase_counter;
 use super::environment::{Environment, SendPath};
 use super::event::{CorruptedMessage, CriticalMomentNodes, Event, FaultEvent};
 use super::faults::is_selected_by_message_fault;
@@ -363,12 +363,7 @@ impl<P: Process> EngineState<P> {
             size,
             nth,
         };
-        find_arrival_on_uniform_link(
-            &mut self.env.network,
-            &self.env.decisions,
-            &mut self.env.counters,
-            &copy,
-        )
+        find_arrival_on_uniform_link(&mut self.env, &copy, self.events.next_slot())
     }
 
     /// Has the same effect as sending `message` to one receiver after the other, but counts all
@@ -460,8 +455,19 @@ impl<P: Process> EngineState<P> {
         }
 
         let at = self.env.network.enforce_fifo_order(link, delivery.first.at);
+        self.record_departure(delivery.departure, at);
         let sequence = self.env.queue.take_sequence_number();
         self.reserve_event(at, sequence).fill(event);
+    }
+
+    /// Call this function directly before the event of the arrival is scheduled.
+    #[inline(always)]
+    pub(super) fn record_departure(&mut self, departure: SimTime, arrival: SimTime) {
+        if departure > self.env.now {
+            // A pin can shorten the way of a message below its transmission time.
+            let departure = departure.min(arrival);
+            self.env.departures.set(self.events.next_slot(), departure);
+        }
     }
 
     /// Applies message faults, and reports the message to the observer.
@@ -538,10 +544,14 @@ impl<P: Process> EngineState<P> {
         let duplicate = delivery
             .second
             .and_then(|second| Some((second, event.copy_message(None)?)));
-        let first = self.schedule_message_arrival(link, delivery.first, event);
+        let mut schedule = |arrival, event| {
+            self.schedule_message_arrival(link, delivery.departure, arrival, event)
+        };
+
+        let first = schedule(delivery.first, event);
         (
             first,
-            duplicate.map(|(second, event)| self.schedule_message_arrival(link, second, event)),
+            duplicate.map(|(second, event)| schedule(second, event)),
         )
     }
 
@@ -549,10 +559,13 @@ impl<P: Process> EngineState<P> {
     fn schedule_message_arrival(
         &mut self,
         link: LinkId,
+        departure: SimTime,
         arrival: Arrival,
         event: Event<P>,
     ) -> SimTime {
         let at = self.env.network.enforce_fifo_order(link, arrival.at);
+        self.record_departure(departure, at);
+
         match arrival.corrupted {
             None => self.schedule_event(at, event),
             Some((word, why)) => match event.copy_message(Some(word)) {
@@ -626,20 +639,24 @@ fn report_unknown_receiver(from: NodeId, to: NodeId) -> ! {
     panic!("{from} sends a message to {to}, which is not a node");
 }
 
+/// The event of the arrival will get `slot`.
 #[inline(never)]
 fn find_arrival_on_uniform_link(
-    network: &mut Network,
-    decisions: &RandomDraws,
-    counters: &mut Counters,
+    env: &mut Environment,
     &sent: &SentMessage,
+    slot: u32,
 ) -> Option<SimTime> {
     let SentMessage { link, now, nth, .. } = sent;
+    let decisions = &env.decisions;
     let draws = decisions.create_seeded_message_rng(link, now, nth);
     let burst_word = |nth| decisions.random_number_for_loss_burst(link, nth);
+    let on_transmit = |departure, is_queued: bool| {
+        env.departures.set(slot, departure);
+        increase_counter(&mut env.counters.messages_queued, u64::from(is_queued));
+    };
 
-    let (at, is_queued) = network.find_arrival_on_uniform_link(sent, &draws, burst_word)?;
-    increase_counter(&mut counters.messages_queued, u64::from(is_queued));
-    Some(at)
+    env.network
+        .find_arrival_on_uniform_link(sent, &draws, burst_word, on_transmit)
 }
 
 /// The function has no type parameters, so the compiler generates its code once, not for each

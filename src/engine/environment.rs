@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::config::EnvironmentConfig;
 use super::counters::{Counters, increase_counter};
+use super::departures::Departures;
 use super::event::CriticalMomentNodes;
 use super::fault_effects::FaultEffects;
 use super::faults::{ActiveMessageFault, Exits, FaultSchedule};
@@ -31,6 +32,9 @@ pub(super) struct Environment {
     pub(super) now: SimTime,
     pub(super) queue: EventQueue,
     pub(super) network: Network,
+    pub(super) departures: Departures,
+    /// See [`InjectionLog::untransmitted_messages`].
+    pub(super) untransmitted_messages: Option<u64>,
     pub(super) decisions: RandomDraws,
     pub(super) digest: Digest,
     pub(super) counters: Counters,
@@ -141,6 +145,8 @@ impl Environment {
             now: SimTime::ZERO,
             queue: EventQueue::new(),
             network: Network::new(config.network, config.nodes as usize, clients),
+            departures: Departures::default(),
+            untransmitted_messages: None,
             decisions: RandomDraws::from_seed(config.seed),
             digest: Digest::new(),
             counters: Counters::default(),
@@ -297,6 +303,7 @@ impl Environment {
             timing: pinner.map(|pinner| pinner.into_log()).unwrap_or_default(),
             effects,
             reads_clocks: self.reads_clocks.is_set(),
+            untransmitted_messages: self.untransmitted_messages,
             exceeded_max_down: self.schedule.exceeded_max_down.clone(),
             ..*self.injections.take().unwrap_or_default()
         }

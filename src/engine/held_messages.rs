@@ -177,6 +177,10 @@ impl HeldMessages {
         self.active.is_empty() && self.held.is_empty() && self.released.count == 0
     }
 
+    pub(super) fn is_released(&self, slot: u32) -> bool {
+        self.released.contains(slot)
+    }
+
     /// Returns true if [`HeldMessages::admit`] would deliver the message, and would change nothing.
     #[inline]
     pub(super) fn ignores(&self, link: LinkId, kind: &str, slot: u32, sequence: u64) -> bool {

@@ -20,6 +20,9 @@ pub struct InjectionLog {
     pub(crate) reads_clocks: bool,
     pub(crate) exceeded_max_down: Option<ExceededMaxDown>,
     pub(crate) effects: FaultEffects,
+    /// Number of messages that crashes of hosts removed from send buffers. `None` unless a host
+    /// crashed after a link had limited the bandwidth of a message.
+    pub(crate) untransmitted_messages: Option<u64>,
     /// No counter of the run includes these events.
     pub(crate) events_of_extra_time: u64,
 }

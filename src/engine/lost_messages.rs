@@ -29,6 +29,11 @@ pub enum LossCause {
     WriteFailed {
         position: usize,
     },
+    /// The message waited for bandwidth when the host of its sender crashed. It was due at
+    /// `arrival`.
+    NotTransmitted {
+        arrival: SimTime,
+    },
 }
 
 impl<P: Process> EngineState<P> {
@@ -43,7 +48,7 @@ impl<P: Process> EngineState<P> {
     ) {
         self.env.counters.count_lost_message(why);
         if self.env.reports_lost_contents {
-            self.report_content_of_network_loss(event, why, observer);
+            self.report_lost_content(event, LossCause::Network(why), observer);
         }
 
         let kind = event.kind();
@@ -51,13 +56,12 @@ impl<P: Process> EngineState<P> {
     }
 
     #[inline(never)]
-    fn report_content_of_network_loss<O: Observer<P>>(
+    pub(super) fn report_lost_content<O: Observer<P>>(
         &mut self,
         event: &Event<P>,
-        why: Loss,
+        cause: LossCause,
         observer: &mut O,
     ) {
-        let cause = LossCause::Network(why);
         match event {
             Event::Fault(FaultEvent::Corrupted(message)) => {
                 if let Some(slot) = message.original {

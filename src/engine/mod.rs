@@ -18,6 +18,7 @@ mod availability;
 mod config;
 mod core;
 mod counters;
+mod departures;
 mod environment;
 mod event;
 mod fault_effects;

@@ -26,7 +26,8 @@ pub trait Observer<P: Process> {
 
     /// After [`World::report_sends`](super::World::report_sends), called when a message, request or
     /// response is sent, and again for its duplicate. If `arrival` is `None`, a [`Happening::Lost`]
-    /// follows at once.
+    /// follows at once. A message that waits for bandwidth does not arrive if the host of its sender
+    /// crashes before the end of its transmission.
     fn on_send(&mut self, at: SimTime, message: &Happening<P>, arrival: Option<SimTime>) {}
 
     /// After [`World::report_sends`](super::World::report_sends), called when a `drop`, `delay` or
@@ -95,7 +96,8 @@ pub trait Observer<P: Process> {
     }
 
     /// After [`World::report_sends`](super::World::report_sends), called when `link` takes a
-    /// message. With a limited bandwidth, the link is busy until the time `until`.
+    /// message. With a limited bandwidth, the link is busy until the time `until`. Also called when
+    /// a crash of the sender's host frees a busy link.
     #[doc(hidden)]
     fn on_transmit(&mut self, at: SimTime, link: LinkId, until: SimTime) {}
 

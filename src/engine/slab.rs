@@ -51,6 +51,12 @@ impl<T> Slab<T> {
         number
     }
 
+    /// The slot that the next value will get.
+    #[inline(always)]
+    pub(super) fn next_slot(&self) -> u32 {
+        self.first_free
+    }
+
     #[inline(always)]
     pub(super) fn reserve(&mut self) -> EmptySlot<'_, T> {
         let number = self.first_free;

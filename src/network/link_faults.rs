@@ -39,7 +39,7 @@ impl LinkEffect {
 impl fmt::Display for LinkEffect {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            LinkEffect::Clog => write!(f, "nothing leaves"),
+            LinkEffect::Clog => write!(f, "nothing arrives"),
             LinkEffect::Slow(by) => write!(f, "{by} longer"),
             LinkEffect::Lose(chance) => write!(f, "loss {}", chance.as_f64()),
             LinkEffect::Duplicate(chance) => write!(f, "duplicate {}", chance.as_f64()),

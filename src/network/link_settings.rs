@@ -73,7 +73,8 @@ settings! {
         /// Bursts of message loss.
         pub bursts: LossBursts => LossBursts::from_settings(settings), LossBursts::KEYS;
         /// Bandwidth of each link. A link transmits one message at a time, and the latency is added
-        /// to the transmission time. By default, the bandwidth is unlimited.
+        /// to the transmission time. A crash of the sender loses the messages that are not yet
+        /// transmitted. By default, the bandwidth is unlimited.
         pub bandwidth: Option<u64> = None, BANDWIDTH;
         /// Size of the send buffer of each link. A message that does not fit into the buffer is
         /// lost. By default, the size is unlimited. The key `buffer` is valid only together with

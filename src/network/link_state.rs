@@ -182,19 +182,36 @@ impl<T: Clone + Default> LinkMap<T> {
         self.table = HashTable::new();
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.array.is_empty() && self.table.is_empty()
+    }
+
     #[inline(always)]
     pub(super) fn get_mut(&mut self, link: LinkId) -> &mut T {
+        let index = self.index_in_array(link);
+        self.array
+            .get_mut(index)
+            .unwrap_or_else(|| Self::find_in_table(&mut self.table, link))
+    }
+
+    /// Like `get_mut`, but adds no value to the table.
+    pub(super) fn find_mut(&mut self, link: LinkId) -> Option<&mut T> {
+        let index = self.index_in_array(link);
+        self.array
+            .get_mut(index)
+            .or_else(|| self.table.get_mut(&link))
+    }
+
+    #[inline(always)]
+    fn index_in_array(&self, link: LinkId) -> usize {
         let end = |address: Address| match address.as_node() {
             Some(node) => node.index(),
             None => self.nodes.wrapping_add(address.index()),
         };
-        let index = end(link.from)
-            .wrapping_mul(self.ends)
-            .wrapping_add(end(link.to));
 
-        self.array
-            .get_mut(index)
-            .unwrap_or_else(|| Self::find_in_table(&mut self.table, link))
+        end(link.from)
+            .wrapping_mul(self.ends)
+            .wrapping_add(end(link.to))
     }
 
     /// Every path of a message would otherwise have a copy of the table's code.

@@ -68,6 +68,8 @@ pub(crate) struct SentMessage {
 pub(crate) struct Delivery {
     /// The other fields of a [`Delivery`] are valid only if `loss` is `None`.
     pub(crate) loss: Option<Loss>,
+    /// The end of the transmission. Without a bandwidth, this is the time of sending.
+    pub(crate) departure: SimTime,
     pub(crate) first: Arrival,
     pub(crate) second: Option<Arrival>,
     pub(crate) is_duplicated: bool,
@@ -210,15 +212,19 @@ impl Network {
         })
     }
 
-    /// Returns the arrival time, and true if the message waited for bandwidth. Returns `None` if a
-    /// fault hits the message. The slow path then finds the link in an equivalent state.
+    /// Returns the arrival time, or `None` if a fault hits the message. The slow path then finds the
+    /// link in an equivalent state.
+    ///
+    /// If the link has a bandwidth, `on_transmit` gets the end of the transmission, and true if the
+    /// message waited for other messages.
     #[inline(always)]
     pub(crate) fn find_arrival_on_uniform_link(
         &mut self,
         sent: SentMessage,
         draws: &impl SkipAhead,
         word: impl Fn(u32) -> u64,
-    ) -> Option<(SimTime, bool)> {
+        on_transmit: impl FnOnce(SimTime, bool),
+    ) -> Option<SimTime> {
         let SentMessage {
             link, now, size, ..
         } = sent;
@@ -234,7 +240,7 @@ impl Network {
             return None;
         }
 
-        let (mut sent_at, mut is_queued) = (now, false);
+        let mut sent_at = now;
         if config.bandwidth.is_some() || !config.bursts.loss.is_zero() {
             let LinkState { transmitter, burst } = self.link_states.get_mut(link);
             let is_in_burst =
@@ -245,13 +251,15 @@ impl Network {
 
             // The transmission comes last, because the slow path must not repeat it.
             if let Some(bandwidth) = config.bandwidth {
-                (sent_at, is_queued) =
+                let (departure, is_queued) =
                     transmitter.transmit_message(now, size, bandwidth, config.buffer)?;
+                on_transmit(departure, is_queued);
+                sent_at = departure;
             }
         }
 
         let at = sent_at + config.latency.sample(&mut draws.skip_draws(draws::DELAYS));
-        Some((self.enforce_fifo_order(link, at), is_queued))
+        Some(self.enforce_fifo_order(link, at))
     }
 
     /// Returns false if no partition blocks the link.
@@ -299,6 +307,20 @@ impl Network {
     pub(crate) fn find_end_of_transmission(&mut self, link: LinkId, now: SimTime) -> SimTime {
         let queue = self.measure_link(link.from, link.to, now);
         queue.map_or(now, |(_, time)| now + time)
+    }
+
+    /// Returns false if no link has had a bandwidth or bursts of loss.
+    pub(crate) fn has_link_states(&self) -> bool {
+        !self.link_states.is_empty()
+    }
+
+    /// Empties the send buffer of `link`. Returns false if the link was idle.
+    pub(crate) fn abort_transmissions(&mut self, link: LinkId, now: SimTime) -> bool {
+        let Some(LinkState { transmitter, .. }) = self.link_states.find_mut(link) else {
+            return false;
+        };
+
+        !std::mem::take(transmitter).time_until_idle(now).is_zero()
     }
 
     /// Returns the bandwidth and the queue of a link, or `None` if it has no limit.
@@ -399,6 +421,7 @@ impl Network {
 
         let latency = |own: &mut D| sample_latency(topology, config, link, own);
         let mut delivery = Delivery {
+            departure: sent_at,
             first: Arrival {
                 at: sent_at + sample_latency(topology, config, link, &mut own),
                 corrupted: None,
@@ -456,6 +479,11 @@ impl Network {
         } else {
             at
         }
+    }
+
+    /// The messages that were due after `latest` on this FIFO link are lost, and delay no other.
+    pub(crate) fn rewind_fifo_order(&mut self, link: LinkId, latest: SimTime) {
+        *self.latest_arrivals.get_mut(link) = latest;
     }
 
     #[inline]
@@ -626,6 +654,7 @@ mod tests {
             assert_eq!(
                 delivery,
                 Delivery {
+                    departure: SimTime::from_ns(i as u64 * 1_000_000),
                     first,
                     ..Delivery::default()
                 }

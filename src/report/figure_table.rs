@@ -5,8 +5,8 @@
 //! entry: scripts and stored shards rely on the positions of the columns.
 
 use FigureGroup::{
-    ClientOutage, Durability, Gaps, KeyOutage, Losses, Outages, ReadOutages, Staleness,
-    WriteOutages,
+    ClientOutage, Durability, Gaps, KeyOutage, Losses, Outages, ReadOutages, SendBuffers,
+    Staleness, WriteOutages,
 };
 
 use super::figure_spec::ColumnBlock::{self, AfterCounters, BeforeCounters, Measures};
@@ -31,6 +31,7 @@ pub(super) const TABLE: &[(ColumnBlock, &[FigureGroup], &[FigureSpec])] = &[
         OUTAGES_OF_OPERATIONS,
     ),
     (AfterCounters, &[KeyOutage, ClientOutage], PARTIAL_OUTAGES),
+    (AfterCounters, &[SendBuffers], SEND_BUFFERS),
 ];
 
 macro_rules! groups {
@@ -65,6 +66,7 @@ groups! {
     ReadOutages = ["outages", "reads"], "outages of reads";
     KeyOutage = ["outages", "key"], "outage of a key";
     ClientOutage = ["outages", "client"], "outage of a client";
+    SendBuffers = ["measures", "send_buffers"], "send buffers";
 }
 
 /// Selects a figure of a group for a sentence. Other figures need no variant.
@@ -496,6 +498,15 @@ const PARTIAL_OUTAGES: &[FigureSpec] = &[
         ..COUNT
     },
 ];
+
+const SEND_BUFFERS: &[FigureSpec] = &[FigureSpec {
+    name: "lost_messages",
+    doc: "messages that [waited for bandwidth](faults/links.md#crashes-and-send-buffers) when \
+          their host crashed. Each run with a bandwidth and a crash has this measure",
+    label: Some("messages lost in crashes"),
+    read: |run, _| run.private().untransmitted_messages,
+    ..COUNT
+}];
 
 fn durability(run: &Outcome) -> Option<WriteLosses> {
     run.measures.durability.as_ref()?.found

@@ -26,7 +26,8 @@ pub enum RunDetail<'a> {
         model: &'a SelectedModel,
     },
     /// Precedes `Sent`, except for a duplicate or on a blocked link. With a limited bandwidth, the
-    /// link transmits this message and all earlier ones until the time `until`.
+    /// link transmits this message and all earlier ones until the time `until`. Without `Sent`, it
+    /// reports that a crash has freed the link.
     Transmitted {
         link: LinkId,
         until: SimTime,

@@ -327,7 +327,7 @@ fn describe_disk_fault(trouble: DiskFaultEffect) -> String {
 }
 
 pub(crate) fn describe_message_loss(cause: LossCause) -> &'static str {
-    use LossCause::{Network, ReceiverCrashed, SenderCrashed, WriteFailed};
+    use LossCause::{Network, NotTransmitted, ReceiverCrashed, SenderCrashed, WriteFailed};
     match cause {
         Network(Loss::Chance) => "lost by chance",
         Network(Loss::Blocked) => "the link is blocked",
@@ -340,5 +340,6 @@ pub(crate) fn describe_message_loss(cause: LossCause) -> &'static str {
         ReceiverCrashed => "the receiver crashed before it handled the message",
         SenderCrashed { .. } => "the sender crashed while the message waited for a sync",
         WriteFailed { .. } => "the message waited for a write that failed",
+        NotTransmitted { .. } => "the sender's host crashed before the message had left it",
     }
 }

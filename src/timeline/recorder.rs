@@ -340,6 +340,7 @@ impl<'a> RunRecorder<'a> {
                 .take()
                 .or_else(|| self.in_transit.take(message, self.now, true)),
             LossCause::ReceiverCrashed => self.in_transit.take(message, self.now, false),
+            LossCause::NotTransmitted { arrival } => self.in_transit.take(message, arrival, true),
             LossCause::SenderCrashed { position } | LossCause::WriteFailed { position } => {
                 Some(self.add_discarded_output(message, position))
             }

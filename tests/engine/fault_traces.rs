@@ -147,8 +147,8 @@ fn trace_marks_the_end_of_link_and_clock_faults() {
         .map(|(ms, kind, place, text)| format!("{ms} {kind} {place} {text}"))
         .collect();
     let expected = [
-        "1000 fault [] clog [n0] -> all: nothing leaves, for 100ms",
-        "1100 over [] clog [n0] -> all: nothing leaves",
+        "1000 fault [] clog [n0] -> all: nothing arrives, for 100ms",
+        "1100 over [] clog [n0] -> all: nothing arrives",
         "1500 fault [] degrade all -> all: loss 0.5, for 200ms",
         "1550 fault [] degrade all -> all: loss 0.5, for 200ms",
         "1750 over [] degrade all -> all: loss 0.5",

@@ -25,6 +25,7 @@ mod raft_features;
 mod raft_transcripts;
 mod real_servers;
 mod regressions;
+mod send_buffers;
 mod server_keys;
 mod sharded;
 mod supervision;

@@ -1,7 +1,8 @@
 //! Ends a process while its host keeps running: the faults `kill` and `shutdown`, and `ctx.exit`.
 //!
 //! The host writes its page cache to the disk at once, and tells every node and client that its
-//! connections have closed. Until the restart, it answers each message with the same notice.
+//! connections have closed. Until the restart, it answers each message with the same notice. It
+//! also transmits the messages that still wait for bandwidth.
 //!
 //! A notice takes the latency and the losses of its link, and a partition blocks it. It is not
 //! repeated, is no message for the counters, and no fault of single messages selects it.
@@ -190,6 +191,7 @@ impl<P: Process> EngineState<P> {
         let delivery = decide_message_delivery(&mut self.env.network, &self.env.decisions, &sent);
         if delivery.loss.is_none() {
             let at = self.env.network.enforce_fifo_order(link, delivery.first.at);
+            self.record_departure(delivery.departure, at);
             self.schedule_event(at, Event::Fault(FaultEvent::Closed { from, to }));
         }
     }

@@ -249,6 +249,7 @@ impl<P: Process, C> World<P, C> {
             if link.is_some_and(|link| self.core.env.network.is_fifo_link(link)) {
                 time = self.core.env.now;
                 sequence = self.core.env.queue.take_sequence_number();
+                self.core.env.departures.clear(slot);
             }
 
             self.core.env.queue.push(time, sequence, slot);

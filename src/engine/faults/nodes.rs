@@ -92,6 +92,7 @@ impl<P: Process, C> World<P, C> {
         }
 
         self.end_process(node, wait, observer);
+        self.core.lose_untransmitted_messages(node, observer);
     }
 
     /// The unsynced writes are lost, unless the caller has written them.

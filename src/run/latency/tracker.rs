@@ -197,9 +197,9 @@ impl PathTracker {
     fn on_transmitted(&mut self, link: LinkId, until: SimTime) {
         let mut departure = self.now;
 
-        if until > self.now
-            && let Some(previous) = self.busy_links.insert(link, until)
-        {
+        if until <= self.now {
+            self.busy_links.remove(&link);
+        } else if let Some(previous) = self.busy_links.insert(link, until) {
             departure = previous.clamp(self.now, until);
         }
 
@@ -278,17 +278,18 @@ impl PathTracker {
     }
 
     fn on_lost(&mut self, message: MessageDetail<'_>, cause: LossCause) {
-        let is_due_now = match (cause, self.sending) {
+        let (due, is_due_then) = match (cause, self.sending) {
             (LossCause::Network(_), Sending::Dropped) => {
                 self.sending = Sending::Idle;
                 return;
             }
-            (LossCause::Network(_), _) => true,
-            (LossCause::ReceiverCrashed, _) => false,
+            (LossCause::Network(_), _) => (self.now, true),
+            (LossCause::NotTransmitted { arrival }, _) => (arrival, true),
+            (LossCause::ReceiverCrashed, _) => (self.now, false),
             (LossCause::SenderCrashed { .. } | LossCause::WriteFailed { .. }, _) => return,
         };
 
-        self.in_transit.take(message, self.now, is_due_now);
+        self.in_transit.take(message, due, is_due_then);
     }
 
     /// Each write of the sync can be the cause of the handler's outputs.

@@ -10,6 +10,7 @@ mod limits;
 mod native;
 mod omissions;
 mod real_processes;
+mod send_buffers;
 mod servers;
 mod shortcuts;
 mod workloads;

@@ -30,7 +30,7 @@ fn write_scenario(executable: &str, top: &str, servers: &str, rest: &str) -> Fol
 }
 
 /// Each of the `nodes` has a store with `arguments`, and a client.
-fn create_stores(nodes: u32, arguments: &str, faults: &str) -> Folder {
+pub(super) fn create_stores(nodes: u32, arguments: &str, faults: &str) -> Folder {
     let servers = format!(
         "processes = [\"{{{{ bin }}}} serve {arguments}\"]\nworkload = \"g-set\"\nrecovery = \"1500ms\""
     );

@@ -18,6 +18,8 @@ faults = [
     { kind = 'pause', target = 'leader', at = '1300ms', for = '200ms' },
     { kind = 'crash', target = 'all', at = '1400ms', for = '20ms' },
     { kind = 'partition', isolate = 0, at = '1500ms', for = '200ms' },
+    { kind = 'degrade', bandwidth = 100, at = '1800ms', for = '200ms' },
+    { kind = 'crash', target = 'all', at = '1950ms', for = '20ms' },
 ]
 [network]
 latency = '2ms'
@@ -99,6 +101,7 @@ fn each_way_of_losing_a_message_shows_its_content() {
             "the receiver crashed before it handled the message",
             "the receiver is down",
             "the sender crashed while the message waited for a sync",
+            "the sender's host crashed before the message had left it",
         ]
     );
 
