@@ -13,6 +13,7 @@ mod balancing;
 mod compare;
 mod exits;
 mod loss_oracle;
+mod member_changes;
 mod multi_paxos_transcripts;
 mod outage_oracle;
 mod partial_outages;

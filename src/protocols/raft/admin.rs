@@ -1,6 +1,6 @@
 //! The commands of operators.
 
-use super::RaftConfig;
+use super::{RaftConfig, ServerSettings};
 use crate::base::NodeId;
 use crate::base::keys::{AdminArguments, AdminCommand, AdminRequest, KeyProblem};
 use crate::protocols::member_commands::{
@@ -17,7 +17,7 @@ pub enum RaftAdmin {
     Campaign,
     /// Transfers leadership to a voter, by default to the most up-to-date one.
     Transfer(Option<NodeId>),
-    /// Makes a node a voter, after it has caught up with the log.
+    /// Makes a node a voter, by default after it has caught up with the log.
     Add(Option<NodeId>),
     /// Makes a node a learner, which receives the log but does not vote.
     AddLearner(Option<NodeId>),
@@ -43,11 +43,12 @@ impl RaftAdmin {
         COMMAND "campaign";
         /// Transfer leadership to the given node, or to the most up-to-date follower.
         COMMAND "transfer" { nodes: AdminArguments::UpTo(&["NODE"]) };
-        /// Make the given node a voter once it has caught up. If no node is given, the leader
-        /// chooses one.
+        /// Make the given node a voter once it has caught up, or at once with `new_voters`. If no
+        /// node is given, the leader chooses one.
         MEMBERSHIP_CHANGE "add" { needs: SPARE_NODES };
-        /// Make the given node a learner, which receives the log but does not vote. If no node is
-        /// given, the leader chooses one.
+        /// Make the given node a learner, which receives the log but does not vote. With
+        /// `demote_voters`, the node may be a voter. If no node is given, the leader chooses a spare
+        /// node.
         MEMBERSHIP_CHANGE "add-learner" { needs: SPARE_NODES };
         /// Remove the given node from the cluster. If no node is given, the leader chooses a voter,
         /// preferably an unresponsive one, and keeps at least three voters.
@@ -117,6 +118,17 @@ impl RaftAdmin {
                     format!("member changes need fewer than {max} nodes, and there are {nodes}"),
                     "nodes",
                 )
+            }
+            ("add-learner", [node]) if nodes > 1 && command.has_fixed_members && is_voter(node) => {
+                if !ServerSettings::from_settings(command.settings).demote_voters {
+                    let message = format!(
+                        "node {} is a voter: to demote it, set `demote_voters = true`",
+                        node.0
+                    );
+                    return problem(message, "voters");
+                }
+
+                check_member_command(("remove", &[*node]), ("voter", "voters", voters), command)
             }
             change => check_member_command(change, ("voter", "voters", voters), command),
         }

@@ -123,6 +123,15 @@ settings! {
         /// requests there, even if the node is down. The key needs `forward_writes`. The default is
         /// false.
         pub(super) single_endpoint: bool = const { false };
+        /// When a node that is no member becomes a voter. With `catch-up`, which is the default, the
+        /// node first receives the log. With `at-once`, it counts in the quorum even if it does not
+        /// run yet, as after `member add` of etcd. The leader then refuses the change while a voter
+        /// does not respond. With `forced`, the leader accepts it even then, as etcd does with
+        /// `--strict-reconfig-check=false`. A learner always catches up before it becomes a voter.
+        pub(super) new_voters: NewVoters = const { NewVoters::CatchUp };
+        /// If true, the command `add-learner` demotes a voter, as in the Raft library of etcd. If
+        /// false, which is the default, the leader refuses that, as the server of etcd does.
+        pub(super) demote_voters: bool = const { false };
     }
     pub(super) fn from_settings(settings: &Settings) -> Self;
 }
@@ -171,6 +180,20 @@ choices! {
         Append = "append",
         /// A node uses the new members after it has applied the change, as in etcd.
         Apply = "apply",
+    }
+}
+
+choices! {
+    /// When a node that is no member becomes a voter.
+    #[derive(Default)]
+    pub(super) enum NewVoters {
+        /// After it has caught up with the log (dissertation §4.2.1).
+        #[default]
+        CatchUp = "catch-up",
+        /// At once, if all voters respond.
+        AtOnce = "at-once",
+        /// At once, even if a voter does not respond.
+        Forced = "forced",
     }
 }
 

@@ -6,7 +6,7 @@
 //! 1. An operator requests new members.
 //! 2. The leader waits until it has committed an entry of its own term. Without this commit, two
 //!    leaders could use disjoint majorities (Ongaro on raft-dev, 2015).
-//! 3. Each new voter receives the log (§4.2.1).
+//! 3. Each new voter receives the log (§4.2.1), unless `new_voters` skips this step.
 //! 4. With `membership = "joint"`, the leader commits a joint configuration and then the new
 //!    configuration (§4.3). With `"single"`, the leader adds or removes one voter at a time.
 //!
@@ -15,7 +15,7 @@
 
 use std::mem;
 
-use super::config::PrivateBug;
+use super::config::{NewVoters, PrivateBug};
 use super::{
     AppendResult, Bug, Candidate, Command, Entry, FollowerProgress, LogIndex, MembershipActivation,
     MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term, moments,
@@ -88,12 +88,20 @@ impl Membership {
         sets
     }
 
-    /// A later leader may undo the removal of a node until the removal is committed (§4.2.2).
+    /// A later leader may undo the removal or the demotion of a voter until the change is committed
+    /// (§4.2.2).
     pub(super) fn can_campaign(&self, node: NodeId, commit_index: LogIndex) -> bool {
         let (at, members) = self.latest_configuration();
+
+        // If a learner had no vote in the previous configuration, the loss of its vote is committed.
+        let was_voter = self.history.iter().nth_back(1).is_some_and(|(_, last)| {
+            let leaving = last.outgoing.intersection(last.learners);
+            last.voters.union(leaving).contains(node)
+        });
+
         self.active_members.is_voter(node)
             || (at > commit_index
-                && !members.learners.contains(node)
+                && (was_voter || !members.learners.contains(node))
                 && self.configuration_at_index(commit_index).1.is_voter(node))
     }
 
@@ -148,7 +156,7 @@ pub(super) struct MembershipChange {
     pub(super) goal: Option<Configuration>,
     /// The request for `goal`, until the leader has proposed the first step.
     pub(super) command: CommandId,
-    /// The new voters of `goal` that have caught up with the log.
+    /// The new voters of `goal` that have caught up with the log, or need not.
     caught_up: NodeSet,
     /// The new voter that catches up now. Meanwhile the leader proposes no step towards `goal`.
     pub(super) catching_up: Option<CatchUpRound>,
@@ -169,6 +177,8 @@ pub(super) struct CatchUpRound {
 /// If a new voter has not caught up after this many rounds, the leader cancels the change.
 const MAX_ROUNDS: u32 = 10;
 const TOO_SLOW: &str = "the new voter did not catch up in time";
+const KEEPS_VOTER: &str = "the node is a voter, and `demote_voters` is false";
+const SILENT_VOTER: &str = "a voter does not respond, and `new_voters` is not \"forced\"";
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn change_members(&mut self, command: RaftAdmin, ctx: &mut Context<Self>) {
@@ -180,6 +190,13 @@ impl<M: StateMachine> Raft<M> {
         }
 
         let (_, members) = self.membership.latest_configuration();
+        if let RaftAdmin::AddLearner(Some(node)) = command
+            && members.voters.contains(node)
+            && !self.server.demote_voters
+        {
+            return ctx.refuse_command(KEEPS_VOTER);
+        }
+
         let goal = match self.choose_new_members(command, members) {
             None => return ctx.refuse_command(refusals::NO_NODE),
             Some(goal) if goal.voters.is_empty() => {
@@ -188,6 +205,20 @@ impl<M: StateMachine> Raft<M> {
             Some(goal) if goal == members => return ctx.refuse_command(refusals::NO_CHANGE),
             Some(goal) => goal,
         };
+
+        let added_at_once = match self.server.new_voters {
+            NewVoters::CatchUp => NodeSet::EMPTY,
+            NewVoters::AtOnce | NewVoters::Forced => goal.voters.difference(members.members()),
+        };
+
+        // As `mayAddMember` of etcd. A voter that the same command removes may be dead.
+        let mut staying = members
+            .voters
+            .intersection(goal.voters)
+            .iter(NodeSet::CAPACITY);
+        let risks_quorum = self.server.new_voters == NewVoters::AtOnce
+            && !added_at_once.is_empty()
+            && staying.any(|node| !self.responds(node));
 
         // Without a responsive quorum, the new members could not commit entries.
         let can_commit = goal.has_quorum(self.config.nodes, |node| self.responds(node));
@@ -203,11 +234,15 @@ impl<M: StateMachine> Raft<M> {
         if !can_commit {
             return ctx.refuse_command(refusals::NO_QUORUM);
         }
+        if risks_quorum {
+            return ctx.refuse_command(SILENT_VOTER);
+        }
 
         leader.change = MembershipChange {
             goal: Some(goal),
             command: ctx.command_id(),
-            ..MembershipChange::default()
+            caught_up: added_at_once,
+            catching_up: None,
         };
         self.propose_next_configuration(ctx);
     }
@@ -233,10 +268,10 @@ impl<M: StateMachine> Raft<M> {
             RaftAdmin::Campaign | RaftAdmin::Transfer(_) => return None,
             RaftAdmin::Add(node) => new.voters = voters.with_node(new_voter(node)?),
             RaftAdmin::AddLearner(node) => {
-                let can_learn = |node: &NodeId| exists(node) && !voters.contains(*node);
                 let node = node
                     .or_else(|| pick(outside(now.members())))
-                    .filter(can_learn)?;
+                    .filter(exists)?;
+                new.voters = voters.without_node(node);
                 new.learners = learners.with_node(node);
             }
             RaftAdmin::Remove(node) => {
@@ -601,10 +636,13 @@ fn change_one_voter(now: Configuration, goal: Configuration, leader: NodeId) -> 
         return goal;
     };
 
+    // A leader that demotes itself could propose no second step.
+    let demoted = goal.learners.intersection(now.voters);
+
     Configuration {
         voters,
         outgoing: NodeSet::EMPTY,
-        learners: now.learners.difference(voters),
+        learners: now.learners.union(demoted).difference(voters),
     }
 }
 

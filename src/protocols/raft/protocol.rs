@@ -160,6 +160,9 @@ fn declare_effects(config: &RaftConfig, server: &ServerSettings, effects: &mut E
         change_bugs.into_iter().chain(joint_bugs),
     );
 
+    effects.require_command(&["add", "replace", "members"], ["new_voters"]);
+    effects.require_command(&["add-learner"], ["demote_voters"]);
+
     let is_joint = config.change == MembershipChangeMethod::Joint;
     effects.require(is_joint, "it needs `membership = \"joint\"`", joint_bugs);
     effects.require(
