@@ -1,5 +1,6 @@
 //! Validates settings that several protocols share.
 
+use super::first_leader;
 use crate::base::keys::{KeyProblem, Settings, format_exact_duration};
 use crate::base::{SimDuration, pluralize};
 use crate::replication::{PaxosPhase, QuorumSystem};
@@ -73,7 +74,7 @@ pub(super) fn check_election_timeout(
 }
 
 /// A run may be shorter than a default timeout, but not shorter than a timeout that the scenario
-/// sets.
+/// sets. A `first_leader` waits for no timeout.
 pub(super) fn check_run_duration(
     settings: &Settings,
     duration: Option<SimDuration>,
@@ -81,7 +82,8 @@ pub(super) fn check_run_duration(
     consequence: &str,
 ) -> Option<KeyProblem> {
     let duration = duration?;
-    if timeout < duration || !settings.is_set_by_scenario(key) {
+    let has_first_leader = first_leader::read(settings).is_some();
+    if timeout < duration || !settings.is_set_by_scenario(key) || has_first_leader {
         return None;
     }
 

@@ -10,6 +10,7 @@ use super::diagnostics::{
     find_name_within_two_edits, quote_input, suggest_protocols, suggest_valid_names,
 };
 use super::protocol::list_tables_for_all_links;
+use super::short_runs::exceeds_duration;
 use super::topology::DecodedTopology;
 use super::{
     Diagnostic, Limits, Scenario, ScenarioSection, SettingsValidator, ValidationContext, Variants,
@@ -364,7 +365,7 @@ impl<'p> Decoder<'p> {
             // A key without effect is no error if the scenario only inherits it.
             if problem.has_no_effect && is_in_base {
                 own.settings.remove_setting(problem.key);
-            } else {
+            } else if !(exceeds_duration(&problem) && self.may_skip_timeout(problem.key)) {
                 problems.push(problem);
             }
         }

@@ -35,6 +35,7 @@ mod node_settings;
 mod overrides;
 pub(crate) mod pins;
 mod presets;
+mod profile_rules;
 mod program;
 mod protocol;
 mod reader;
@@ -43,6 +44,7 @@ mod schedule;
 mod section_effects;
 #[doc(hidden)]
 pub mod sections;
+mod short_runs;
 mod sources;
 mod syntax;
 mod table_lists;

@@ -3,6 +3,7 @@
 
 use super::decode::{DecodedTable, Decoder, Value};
 use super::sections::YEAR;
+use super::short_runs::exceeds_duration;
 use super::{Scenario, ValidationContext};
 use crate::base::keys::{Key, KeyKind, ScenarioItem, Section, Settings, keys};
 use crate::base::{NodeId, SimDuration, SimTime};
@@ -110,7 +111,8 @@ impl Decoder<'_> {
             if let (Some(protocol), Some(common)) = (self.protocol, common) {
                 let merged = own.merge_with(&common.settings);
                 for problem in (protocol.validate)(&merged, context) {
-                    if !problem.has_no_effect || own.changes.has_key(problem.key) {
+                    let is_own = !problem.has_no_effect || own.changes.has_key(problem.key);
+                    if is_own && !exceeds_duration(&problem) {
                         let title = format!("conflicting value for `{}`", problem.key);
                         self.add_error(table.value_span("set"), title, problem.message);
                     }

@@ -28,6 +28,8 @@ pub(super) struct Warnings {
     by_offset: BTreeMap<usize, Diagnostic>,
     /// The positions of all keys, tables and list elements without a warning.
     effective: BTreeSet<usize>,
+    /// What the real server of a profile would reject. No other variant or contestant excuses it.
+    rejections: Vec<Diagnostic>,
 }
 
 impl Warnings {
@@ -42,6 +44,12 @@ impl Warnings {
 
     /// Adds the warnings of a variant. A setting has an effect if it has one in any variant.
     pub(super) fn merge(&mut self, variant: Warnings) {
+        for rejection in variant.rejections {
+            if !self.rejections.contains(&rejection) {
+                self.rejections.push(rejection);
+            }
+        }
+
         self.effective.extend(variant.effective);
         self.by_offset.extend(variant.by_offset);
         self.by_offset
@@ -65,7 +73,8 @@ impl Warnings {
             .by_offset
             .iter()
             .filter(|(offset, _)| !is_needed(offset));
-        let kept: Vec<Diagnostic> = kept.map(|(_, warning)| warning.clone()).collect();
+        let mut kept: Vec<Diagnostic> = kept.map(|(_, warning)| warning.clone()).collect();
+        kept.extend_from_slice(&self.rejections);
 
         if kept.is_empty() {
             Vec::new()
@@ -125,6 +134,7 @@ impl<'p> Decoder<'p> {
         self.warn_about_late_faults(scenario, &mut warnings);
         self.warn_about_swarm_faults(scenario, &mut warnings);
         self.warn_about_crashes_above_max_down(scenario, &mut warnings);
+        warnings.rejections = self.find_rejections_of_real_server(scenario);
 
         warnings
             .by_offset
@@ -222,7 +232,7 @@ impl<'p> Decoder<'p> {
     }
 
     /// Returns the table of a section, or all its tables if the section repeats.
-    fn find_tables(&self, section: &Section) -> Vec<&'p Value<'p>> {
+    pub(super) fn find_tables(&self, section: &Section) -> Vec<&'p Value<'p>> {
         let mut path = section.name.split('.');
         let outer = path.next().and_then(|name| self.root.get(name));
         let value = path.fold(outer, |table, name| table?.get_ref().get(name));

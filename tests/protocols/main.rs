@@ -21,6 +21,7 @@ mod partial_partitions;
 mod paxos;
 mod paxos_transcripts;
 mod primary_secondary;
+mod profile_rules;
 mod raft;
 mod raft_features;
 mod raft_transcripts;
