@@ -8,6 +8,7 @@ use clap::Args;
 
 use super::check_memory::{FreeMemory, LimitedSource};
 use super::check_transactions::{guess_transaction_model, has_registers};
+use super::compression::{GzipReader, is_gzipped, reject_packed_file};
 use super::line_blocks::{BLOCK_BYTES, ParallelReader};
 use super::output::quote_for_shell;
 use super::{CommandError, Result};
@@ -16,8 +17,8 @@ use crate::check::workloads::WorkloadChecker;
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
     Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation,
-    KeyDetection, Kind, ReaderConfig, is_polysi_text, read_history_with_config, read_polysi,
-    shorten_text, suggest_valid_names,
+    KeyDetection, Kind, ReaderConfig, ReportSource, is_polysi_text, read_history_with_config,
+    read_polysi, recognize_report, shorten_text, suggest_valid_names,
 };
 
 const MAX_MESSAGE_LENGTH: usize = 1000;
@@ -28,7 +29,7 @@ const MAX_LINE_BYTES_OUTSIDE_JSONL: usize = 512 << 20;
 
 #[derive(Debug, Args)]
 pub(super) struct HistoryFile {
-    /// History file, or - for stdin
+    /// History file, which may be gzipped, or - for stdin
     #[arg(value_name = "FILE")]
     pub(super) file: String,
     /// Format of the input: jsonl, edn, jepsen-log, elle-json, porcupine (EDN), porcupine-json or
@@ -72,6 +73,15 @@ impl FileFormat {
                 }),
         }
     }
+}
+
+/// A history file of which only the start has been read.
+struct OpenedFile {
+    format: FileFormat,
+    /// At least the first block of the content, in UTF-8.
+    start: Vec<u8>,
+    rest: Box<dyn Read + Send>,
+    is_gzipped: bool,
 }
 
 impl HistoryFile {
@@ -122,7 +132,13 @@ impl HistoryFile {
         // Only a file can be read again if its events are needed after all.
         let is_file = self.file != "-" && Path::new(&self.file).is_file();
         if is_file && !config.by_time && config.keys != KeyDetection::Independent {
-            let (format, start, rest) = self.open(FreeMemory(config.max_bytes))?;
+            let OpenedFile {
+                format,
+                start,
+                rest,
+                ..
+            } = self.open(FreeMemory(config.max_bytes))?;
+
             if format == FileFormat::JSONL && start.len() >= BLOCK_BYTES {
                 let read = create_parallel_reader(config).read_operations(&mut start.chain(rest));
                 if let Ok(found) = read.map_err(|error| self.describe_read_error(&error))? {
@@ -169,39 +185,72 @@ impl HistoryFile {
 
     pub(super) fn read_with_config(&self, config: ReaderConfig) -> Result<History> {
         let config = self.apply_options(config);
-        let (format, mut bytes, mut rest) = self.open(FreeMemory(config.max_bytes))?;
+        let OpenedFile {
+            format,
+            start: mut bytes,
+            mut rest,
+            is_gzipped,
+        } = self.open(FreeMemory(config.max_bytes))?;
+        let report = recognize_report(&bytes);
 
         let is_large = bytes.len() >= BLOCK_BYTES;
         let read = if format == FileFormat::JSONL && is_large {
-            create_parallel_reader(config).read_events(&mut bytes.chain(rest))
+            create_parallel_reader(config).read_events(&mut bytes.chain(&mut rest))
         } else {
             let lines = read_all_lines(&mut rest, &mut bytes, b"\n", MAX_LINE_BYTES_OUTSIDE_JSONL);
             lines.map(|lines| lines.and_then(|()| parse_whole_file(bytes, format, config)))
         };
 
-        let history = read
-            .map_err(|error| self.describe_read_error(&error))?
-            .map_err(|error| self.describe_history_error(&error))?;
+        let history = match read.map_err(|error| self.describe_read_error(&error))? {
+            Ok(history) => history,
+            Err(error) => {
+                if let Some(source) = report {
+                    return Err(self.describe_report(source));
+                }
+
+                // Damaged data can yield wrong lines long before the checksum reveals the damage.
+                if is_gzipped
+                    && let Err(damage) = io::copy(&mut rest, &mut io::sink())
+                    && damage.kind() == io::ErrorKind::InvalidData
+                {
+                    return Err(self.describe_read_error(&damage));
+                }
+
+                return Err(self.describe_history_error(&error));
+            }
+        };
+
         if history.is_too_large() {
             return Err(CommandError::HistoryTooLarge);
         }
         Ok(history)
     }
 
-    /// Returns the format, at least the first block of the file in UTF-8, and the rest of the file.
-    fn open(&self, memory: FreeMemory) -> Result<(FileFormat, Vec<u8>, Box<dyn Read + Send>)> {
+    fn open(&self, memory: FreeMemory) -> Result<OpenedFile> {
         let unreadable = |error| self.describe_read_error(&error);
         let mut source: Box<dyn Read + Send> = match &*self.file {
             "-" => Box::new(io::stdin()),
             file => Box::new(File::open(file).map_err(unreadable)?),
         };
 
-        let mut bytes = Vec::with_capacity(BLOCK_BYTES);
-        read_block(&mut source, &mut bytes).map_err(unreadable)?;
-        if bytes.len() < BLOCK_BYTES {
-            // A terminal would wait for a second end of its input.
-            source = Box::new(io::empty());
+        let mut bytes = read_first_block(&mut source).map_err(unreadable)?;
+        let mut names = vec![self.file.clone()];
+
+        let is_gzipped = is_gzipped(&bytes);
+        if is_gzipped {
+            let content = GzipReader::new(bytes, source);
+            names.extend(
+                Path::new(&self.file)
+                    .with_extension("")
+                    .to_str()
+                    .map(str::to_owned),
+            );
+            names.extend(content.find_original_name());
+
+            source = Box::new(content);
+            bytes = read_first_block(&mut source).map_err(unreadable)?;
         }
+        reject_packed_file(&bytes).map_err(unreadable)?;
 
         let line_end = find_line_end(&bytes);
         if line_end != b"\n" {
@@ -218,8 +267,10 @@ impl HistoryFile {
                 .into_bytes();
         }
 
-        let extension = || Path::new(&self.file).extension()?.to_str();
-        let by_extension = || extension().and_then(Format::from_file_extension);
+        let by_extension = || {
+            let mut extensions = names.iter().filter_map(|name| Path::new(name).extension());
+            extensions.find_map(|extension| Format::from_file_extension(extension.to_str()?))
+        };
         let format = match self.format {
             Some(format) => format,
             None if is_polysi_text(&bytes) => FileFormat::PolySi,
@@ -237,7 +288,30 @@ impl HistoryFile {
                 format != FileFormat::JSONL,
             ));
         }
-        Ok((format, bytes, source))
+
+        Ok(OpenedFile {
+            format,
+            start: bytes,
+            rest: source,
+            is_gzipped,
+        })
+    }
+
+    fn describe_report(&self, source: ReportSource) -> CommandError {
+        let (author, usual_name) = match source {
+            ReportSource::Jepsen => ("a checker such as Jepsen, Maelstrom or Elle", "history.edn"),
+            ReportSource::Atropos => ("atropos", "history.jsonl"),
+        };
+
+        let beside = [usual_name.to_owned(), format!("{usual_name}.gz")]
+            .map(|name| Path::new(&self.file).with_file_name(name));
+        let example = match beside.iter().find(|path| path.is_file()) {
+            Some(path) => format!("such as `{}`", path.display()),
+            None => format!("which is usually named `{usual_name}`"),
+        };
+
+        let problem = format!("`{}` is a report of {author}, not a history", self.file);
+        format!("{problem}: pass the history with the operations of the clients, {example}").into()
     }
 
     fn describe_read_error(&self, error: &io::Error) -> CommandError {
@@ -335,6 +409,17 @@ fn create_parallel_reader(config: ReaderConfig) -> ParallelReader {
         threads: FreeMemory(config.max_bytes).count_threads(),
         block_bytes: BLOCK_BYTES,
     }
+}
+
+fn read_first_block(source: &mut Box<dyn Read + Send>) -> io::Result<Vec<u8>> {
+    let mut block = Vec::with_capacity(BLOCK_BYTES);
+
+    if read_block(source, &mut block)? < BLOCK_BYTES {
+        // A terminal would wait for a second end of its input.
+        *source = Box::new(io::empty());
+    }
+
+    Ok(block)
 }
 
 fn read_block(source: &mut dyn Read, block: &mut Vec<u8>) -> io::Result<usize> {

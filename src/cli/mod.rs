@@ -13,6 +13,7 @@ mod check_memory;
 mod check_transactions;
 mod check_workloads;
 mod compare;
+mod compression;
 mod execution;
 mod exit_code;
 mod export;

@@ -30,8 +30,8 @@ pub use format::{
 };
 pub(crate) use format::{
     EdnReader, EdnSource, MAX_LINE_BYTES, NeedsEvents, OperationReader, ParsedLines, PutResult,
-    VERSIONED_PUT, decode_history_text, is_polysi_text, read_polysi, write_edn_for_checkers,
-    write_elle_json,
+    ReportSource, VERSIONED_PUT, decode_history_text, is_polysi_text, read_polysi,
+    recognize_report, write_edn_for_checkers, write_elle_json,
 };
 pub use operation::{Completion, HistoryOperation};
 pub(crate) use packed::{Atom, ListPrefix, PackedStep, PackedSteps, StepAction};

@@ -15,6 +15,7 @@ mod guided;
 mod histories;
 mod histories_of_other_tools;
 mod history_evidence;
+mod history_files;
 mod history_forms;
 mod history_limits;
 mod latency_parts;

@@ -14,6 +14,7 @@ mod jsonl;
 mod operation_reader;
 mod polysi;
 mod porcupine_json;
+mod reports;
 mod steps;
 mod usual_line;
 mod versioned_puts;
@@ -31,6 +32,7 @@ pub use jsonl::{JsonLines, read_jsonl, write_jsonl};
 pub(crate) use jsonl::{MAX_LINE_BYTES, ParsedLines, write_elle_json};
 pub(crate) use operation_reader::{NeedsEvents, OperationReader};
 pub(crate) use polysi::{is_polysi_text, read_polysi};
+pub(crate) use reports::{ReportSource, recognize_report};
 pub(crate) use versioned_puts::{PutResult, VERSIONED_PUT};
 
 use super::packed::PackedSteps;
