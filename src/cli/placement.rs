@@ -13,6 +13,7 @@ use crate::base::pluralize;
 use crate::placement::{
     PlacementExperiment, PlacementMethod, PlacementSettings, ReplicaCounts, Trial, measure_trials,
 };
+use crate::report::csv_writer::CsvWriter;
 use crate::report::palette::{FAINT, style_text};
 use crate::sweep::{count_available_threads, in_order};
 
@@ -174,14 +175,12 @@ pub(super) fn print_measurements(
         if args.json {
             session.write_json(&row)?;
         } else if args.csv {
-            let mut csv = csv::WriterBuilder::new()
-                .has_headers(number == 0)
-                .from_writer(Vec::new());
-            csv.serialize(&row)
-                .expect("a row has only numbers and a name");
-            session
-                .out
-                .write_all(&csv.into_inner().expect("a vector accepts all bytes"))?;
+            let mut csv = match number {
+                0 => CsvWriter::new(&mut session.out),
+                _ => CsvWriter::after_heading(&mut session.out),
+            };
+            csv.write_struct(&row)?;
+            csv.finish()?;
         } else {
             writeln!(session.out, "{}", format_row(&row))?;
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use super::Table;
+use super::csv_writer::CsvWriter;
 use super::operations::{calculate_operation_latency, name_outcome};
 use crate::base::SimDuration;
 use crate::history::{Completion, History, HistoryOperation};
@@ -16,12 +17,12 @@ pub(crate) fn write_latency_parts(
     all: &RunLatencyParts,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let mut csv = csv::Writer::from_writer(out);
+    let mut csv = CsvWriter::new(out);
 
     let mut names = Vec::from(["process", "f", "outcome", "invoke_ns"].map(str::to_owned));
     names.extend(LatencyPart::ALL.map(|part| format!("{}_ns", part.name())));
     names.push("message_delays".to_owned());
-    csv.write_record(&names)?;
+    csv.write_row(&names)?;
 
     for operation in operations {
         let invoked = history.events[operation.invoked].time;
@@ -38,10 +39,10 @@ pub(crate) fn write_latency_parts(
         }
 
         fields.resize(names.len(), String::new());
-        csv.write_record(fields)?;
+        csv.write_row(fields)?;
     }
 
-    csv.flush()
+    csv.finish()
 }
 
 /// Like the latencies of the summary, the table covers the successful operations.

@@ -11,6 +11,7 @@
 pub(crate) mod accounts;
 pub mod charts;
 pub(crate) mod checked_file;
+pub(crate) mod csv_writer;
 mod figure_spec;
 mod figure_statistics;
 mod figure_table;

@@ -4,8 +4,10 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
+use super::csv_writer::CsvWriter;
 use crate::base::find_quantile;
 use crate::history::{Completion, History, HistoryOperation, Value};
+use crate::workload::is_abort;
 
 /// The latencies of the successful operations of a history.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -86,6 +88,18 @@ pub(super) fn name_outcome(outcome: Completion) -> &'static str {
     }
 }
 
+/// A refused overdraft has an output, because nothing else tells it from an abort.
+fn find_output<'a>(history: &'a History, operation: &'a HistoryOperation) -> Option<&'a Value> {
+    match operation.outcome {
+        Completion::Ok => Some(&operation.output),
+        Completion::Info => None,
+        Completion::Fail => {
+            let completion = &history.events[operation.returned?];
+            (!is_abort(completion)).then_some(&completion.value)
+        }
+    }
+}
+
 /// Writes `ops.csv`: a heading, and a row for each operation in `all`, which belong to `history`.
 pub fn write_operations(
     history: &History,
@@ -103,7 +117,7 @@ pub fn write_operations_with_shards(
     shards: &[u32],
     out: &mut impl Write,
 ) -> io::Result<()> {
-    let mut csv = csv::Writer::from_writer(out);
+    let mut csv = CsvWriter::new(out);
     let names = [
         "process",
         "f",
@@ -116,7 +130,7 @@ pub fn write_operations_with_shards(
         "latency_ms",
     ];
 
-    csv.write_record(names.into_iter().chain(shards.first().map(|_| "shard")))?;
+    csv.write_row(names.into_iter().chain(shards.first().map(|_| "shard")))?;
     for (index, operation) in all.iter().enumerate() {
         let latency_ns = match operation.outcome {
             Completion::Ok | Completion::Fail => calculate_operation_latency(history, operation),
@@ -129,7 +143,7 @@ pub fn write_operations_with_shards(
                 .map(|time| time.as_ns().to_string())
         };
 
-        let output = (operation.outcome == Completion::Ok).then(|| operation.output.to_string());
+        let output = find_output(history, operation).map(Value::to_string);
 
         // A float would round large latencies.
         let latency_ms = latency_ns.map(|ns| format!("{}.{:06}", ns / 1_000_000, ns % 1_000_000));
@@ -150,10 +164,10 @@ pub fn write_operations_with_shards(
         ];
 
         let shard = shards.get(index).map(u32::to_string);
-        csv.write_record(fields.into_iter().chain(shard))?;
+        csv.write_row(fields.into_iter().chain(shard))?;
     }
 
-    csv.flush()
+    csv.finish()
 }
 
 #[cfg(test)]

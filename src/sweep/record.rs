@@ -1,7 +1,6 @@
 //! The row of one run in the table of a sweep. Sweep reports use only these rows, so merged shards
 //! give the same report as a single sweep.
 
-use std::borrow::Cow;
 use std::fmt::Write;
 
 use crate::base::keys::choices;
@@ -11,6 +10,7 @@ use crate::engine::Counters;
 use crate::history::OutcomeCounts;
 use crate::monitor::{Election, ProtocolEvents};
 use crate::report::RunResults;
+use crate::report::csv_writer::{decode_row, encode_cell};
 use crate::report::figures::{
     ColumnBlock, OptionalFigure, RunFigures, list_unreported_figures, name_counter_column,
 };
@@ -168,7 +168,7 @@ impl Record {
     /// Returns the heading of `sweep.csv`, which has a column for each of the protocol's
     /// `counters`.
     pub(crate) fn format_heading_with_counters(counters: &[String]) -> String {
-        let name_column = |name: &String| quote_cell(&name_counter_column(name)).into_owned();
+        let name_column = |name: &String| encode_cell(&name_counter_column(name)).into_owned();
         Self::format_heading(counters.iter().map(name_column).collect())
     }
 
@@ -195,7 +195,7 @@ impl Record {
     /// Formats the record as one line of CSV, without a line break. [`Self::parse`] reads it again.
     pub fn row(&self) -> String {
         let counters = serde_json::json!(self.figures.protocol_counters).to_string();
-        self.format_row(&format!(",{}", quote_cell(&counters)))
+        self.format_row(&format!(",{}", encode_cell(&counters)))
     }
 
     /// Returns a row for the heading of [`Self::format_heading_with_counters`].
@@ -217,7 +217,7 @@ impl Record {
         let mut row = format!(
             "{},{verdict},{},{digest}",
             self.forked_seed(),
-            quote_cell(failing_check)
+            encode_cell(failing_check)
         );
 
         let OutcomeCounts { ok, fail, info } = self.operations;
@@ -245,11 +245,11 @@ impl Record {
             ",{},{seen},{},{}",
             self.ended.as_ns(),
             self.ending,
-            quote_cell(&self.reason)
+            encode_cell(&self.reason)
         );
         self.append_figures(&mut row, ColumnBlock::Measures);
 
-        row += &format!(",{}", quote_cell(&self.failure_kind));
+        row += &format!(",{}", encode_cell(&self.failure_kind));
         row += &format_numbers([self.violation_time.map(SimTime::as_ns)]);
 
         self.append_figures(&mut row, ColumnBlock::BeforeCounters);
@@ -261,14 +261,14 @@ impl Record {
     fn append_figures(&self, row: &mut String, block: ColumnBlock) {
         for cell in self.figures.format_cells(block) {
             row.push(',');
-            row.push_str(&quote_cell(&cell));
+            row.push_str(&encode_cell(&cell));
         }
     }
 
     /// Reads a row of this or an earlier release. A row of `sweep.csv` does not name the counters
     /// of the protocol, so its record has none.
     pub fn parse(row: &str) -> Option<Self> {
-        let cells = split_row(row)?;
+        let cells = decode_row(row)?;
         let mut cells = cells.iter().map(String::as_str).peekable();
         let mut record = Self::parse_earlier_columns(&mut cells)?;
         if cells.peek().is_none() {
@@ -408,33 +408,6 @@ fn parse_number(field: &str) -> Option<Option<u64>> {
     } else {
         field.parse().ok().map(Some)
     }
-}
-
-fn quote_cell(text: &str) -> Cow<'_, str> {
-    if text.contains([',', '"']) {
-        format!("\"{}\"", text.replace('"', "\"\"")).into()
-    } else {
-        text.into()
-    }
-}
-
-/// Returns `None` if the row ends within quotes.
-fn split_row(row: &str) -> Option<Vec<String>> {
-    let mut cells = Vec::new();
-    let mut cell = String::new();
-    let mut is_quoted = false;
-    let mut characters = row.chars().peekable();
-    while let Some(character) = characters.next() {
-        match character {
-            '"' if is_quoted && characters.next_if_eq(&'"').is_some() => cell.push('"'),
-            '"' => is_quoted = !is_quoted,
-            ',' if !is_quoted => cells.push(std::mem::take(&mut cell)),
-            _ => cell.push(character),
-        }
-    }
-
-    cells.push(cell);
-    (!is_quoted).then_some(cells)
 }
 
 fn format_election_fields(election: Option<&Election>) -> String {
@@ -587,7 +560,7 @@ mod tests {
         let row = create_test_record(&[1], vec![], 0, "").row();
         assert_eq!(
             Record::format_table_heading().split(',').count(),
-            split_row(&row).unwrap().len()
+            decode_row(&row).unwrap().len()
         );
     }
 

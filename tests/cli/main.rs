@@ -9,6 +9,7 @@ mod compare;
 mod compare_latency_parts;
 mod compare_summary;
 mod compare_vary;
+mod csv_formulas;
 mod embedded_scenarios;
 mod figures;
 mod guided;

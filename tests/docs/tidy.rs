@@ -338,6 +338,19 @@ fn restricted_crates_are_imported_by_one_folder() {
     }
 }
 
+/// Another writer would let the text of a user become a formula in a spreadsheet.
+#[test]
+fn one_file_writes_csv() {
+    for (path, text) in sources("src") {
+        let found = code(&text).find(|(_, line)| line.contains("csv::Writer"));
+        assert!(
+            found.is_none() || path.ends_with("report/csv_writer.rs"),
+            "{}: {found:?}",
+            path.display()
+        );
+    }
+}
+
 /// Simulations are deterministic, so only the top layers may use files, clocks, threads and stdout.
 /// Programs in other languages need processes, and a limit of real time.
 #[test]

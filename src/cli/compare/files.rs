@@ -14,6 +14,7 @@ use crate::compare::{
     list_measures,
 };
 use crate::monitor::ProtocolEvents;
+use crate::report::csv_writer::CsvWriter;
 use crate::report::figures::{ColumnBlock, FIGURES, RunFigures, name_counter_column};
 use crate::report::{FileBatch, FileError};
 
@@ -44,20 +45,20 @@ pub(super) fn save_comparison(
         writeln!(file, "{}", serde_json::to_string_pretty(document)?)
     })?;
     draft.write("compare.csv", |file| {
-        let mut rows = csv::Writer::from_writer(file);
-        rows.write_record(MEASURE_COLUMNS)?;
+        let mut rows = CsvWriter::new(file);
+        rows.write_row(MEASURE_COLUMNS)?;
         write_measure_rows(comparison, document, &[], &mut rows)?;
-        rows.flush()
+        rows.finish()
     })?;
     draft.write(RUN_FILE, |file| write_table_of_runs(comparison, file))?;
 
     if !document.load.is_empty() {
         draft.write(LOAD_FILE, |file| {
-            let mut rows = csv::Writer::from_writer(file);
+            let mut rows = CsvWriter::new(file);
             for result in &document.load {
-                rows.serialize(result)?;
+                rows.write_struct(result)?;
             }
-            rows.flush()
+            rows.finish()
         })?;
     }
 
@@ -129,8 +130,8 @@ fn write_series_table(
     // A key such as `protocol` would otherwise repeat the name of a column.
     let keys = series.keys.iter().map(|key| format!("vary.{key}"));
 
-    let mut rows = csv::Writer::from_writer(out);
-    rows.write_record(keys.chain(MEASURE_COLUMNS.map(str::to_owned)))?;
+    let mut rows = CsvWriter::new(out);
+    rows.write_row(keys.chain(MEASURE_COLUMNS.map(str::to_owned)))?;
 
     for (point, entry) in series.points.iter().zip(&document.points) {
         write_measure_rows(
@@ -141,7 +142,7 @@ fn write_series_table(
         )?;
     }
 
-    rows.flush()
+    rows.finish()
 }
 
 /// Each row begins with `first_cells`, and goes on with [`MEASURE_COLUMNS`].
@@ -149,7 +150,7 @@ fn write_measure_rows(
     comparison: &Comparison,
     document: &ComparisonReport,
     first_cells: &[&str],
-    rows: &mut csv::Writer<impl Write>,
+    rows: &mut CsvWriter<impl Write>,
 ) -> io::Result<()> {
     for (entry, contestant) in document.contestants.iter().zip(&comparison.contestants) {
         let mut row =
@@ -164,7 +165,7 @@ fn write_measure_rows(
                     &low,
                     &high,
                 ];
-                rows.write_record(first_cells.iter().chain(&cells))
+                rows.write_row(first_cells.iter().chain(&cells))
             };
 
         for latency in &entry.latency_ms {
@@ -272,8 +273,8 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
     heading.extend(counters.iter().copied().map(name_counter_column));
     heading.extend(RunFigures::list_column_names(ColumnBlock::AfterCounters));
 
-    let mut rows = csv::Writer::from_writer(out);
-    rows.write_record(heading)?;
+    let mut rows = CsvWriter::new(out);
+    rows.write_row(heading)?;
 
     for (place, seed) in comparison.seeds.iter().enumerate() {
         for results in &comparison.contestants {
@@ -292,11 +293,11 @@ fn write_table_of_runs(comparison: &Comparison, out: &mut impl Write) -> io::Res
             }
             row.extend(run.format_cells(ColumnBlock::AfterCounters));
 
-            rows.write_record(row)?;
+            rows.write_row(row)?;
         }
     }
 
-    rows.flush()
+    rows.finish()
 }
 
 fn format_cell(value: Option<impl ToString>) -> String {
