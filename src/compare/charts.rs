@@ -76,8 +76,9 @@ pub fn draw_comparison_charts(
         ComparisonChart {
             file: "latency-over-time.svg",
             heading: "Latency over time",
-            words: "Mean latency of the operations by their start time, over all seeds. A band \
-                 marks a fault that was active in most runs.",
+            words: "Mean latency of the operations by their start time, over all seeds, \
+                 without the times of operations that outlasted their run. A band marks a fault \
+                 that was active in most runs.",
             svg: draw_latency_over_time(&over_time, &comparison.find_frequent_fault_periods()),
         },
         ComparisonChart {

@@ -14,7 +14,7 @@ use super::measures::{ALL_MEASURES, list_measures};
 use super::observation::find_end_of_measurement;
 use super::stalls::StalledLatency;
 use super::statistics::{Interval, MeanDifference, Pairing, estimate_mean};
-use super::{MEASURES, MeasuredQuantity, Observation};
+use super::{MEASURES, MeasureId, MeasuredQuantity, Observation};
 use crate::base::{Seed, SimDuration, SimTime};
 use crate::monitor::ProtocolEvents;
 use crate::report::FigureStatistics;
@@ -78,8 +78,7 @@ pub struct ContestantResults {
     /// The keys are `(true, region)` for latencies by region, and `(false, kind)` for latencies by
     /// operation.
     latency_groups: BTreeMap<(bool, String), LatencyDistribution>,
-    /// The sum of the latencies in nanoseconds, and the number of operations, for each time slot.
-    time_slots: Vec<(u128, u64)>,
+    time_slots: Vec<TimeSlot>,
     /// `values[i][m]` is the measure `MEASURES[m]` in the run with the seed `Comparison::seeds[i]`.
     pub values: Vec<[Option<f64>; MEASURES.len()]>,
     /// `figures_by_seed[i]` belongs to the same run as `values[i]`.
@@ -90,8 +89,23 @@ pub struct ContestantResults {
     pub(super) stalled: StalledLatency,
     /// The longest wait after a fault that may have counted as no outage.
     pub(super) unreached_outage: Option<SimDuration>,
+    /// The statistics of the latency that an unanswered operation has cut short in some run.
+    pub(super) cut_latencies: Vec<MeasureId>,
+    /// True if an unanswered operation has the outcome `fail`.
+    pub(super) has_failed_timeouts: bool,
+    /// The sum over the included runs.
+    conflicts_per_s: f64,
     pub(super) parts: MeasuredParts,
     pub(crate) guarantees: Guarantees,
+}
+
+/// The operations of all runs that began in one column of the chart of latency over time.
+#[derive(Clone, Copy, Debug, Default)]
+struct TimeSlot {
+    operations: u64,
+    total_latency_ns: u128,
+    /// True if a run ended before one of the operations.
+    is_unfinished: bool,
 }
 
 const MAX_FAILURES: usize = 3;
@@ -200,20 +214,24 @@ impl Comparison {
     /// ms.
     #[doc(hidden)]
     pub fn list_latencies_over_time(&self, contestant: &ContestantResults) -> Vec<(f64, f64)> {
-        let point = |(index, (sum, count)): (usize, &(u128, u64))| {
-            (
-                (index as f64 + 0.5) * self.slot_length.as_secs_f64(),
-                *sum as f64 / *count as f64 / 1e6,
-            )
-        };
+        let mut points = Vec::new();
 
-        contestant
-            .time_slots
-            .iter()
-            .enumerate()
-            .filter(|(_, (_, count))| *count > 0)
-            .map(point)
-            .collect()
+        for (index, slot) in contestant.time_slots.iter().enumerate() {
+            // The slow operations of an unfinished slot are missing or cut short. Near the end of a
+            // run, a later slot can only be finished if it happens to have no slow operation.
+            if slot.is_unfinished && index >= FIRST_SLOT_OF_LAST_TENTH {
+                break;
+            }
+
+            if slot.operations > 0 && !slot.is_unfinished {
+                points.push((
+                    (index as f64 + 0.5) * self.slot_length.as_secs_f64(),
+                    slot.total_latency_ns as f64 / slot.operations as f64 / 1e6,
+                ));
+            }
+        }
+
+        points
     }
 
     /// Returns the names of the counters of all protocols, each of them once.
@@ -275,7 +293,7 @@ impl ContestantResults {
             name: name.to_owned(),
             protocol: scenario.protocol.clone(),
             settings: scenario.fingerprint().to_string(),
-            time_slots: vec![(0, 0); TIME_SLOTS + 1],
+            time_slots: vec![TimeSlot::default(); TIME_SLOTS + 1],
             levels_of_losses: LevelsOfLosses::default(),
             ..ContestantResults::default()
         }
@@ -319,6 +337,9 @@ impl ContestantResults {
         self.events_by_seed.push(private.protocol_events);
         self.stalled.add_run(&private.stalled);
         self.unreached_outage = self.unreached_outage.max(private.unreached_outage);
+        self.add_cut_latencies(observation);
+        self.has_failed_timeouts |= private.has_failed_timeouts;
+        self.conflicts_per_s += private.conflicts_per_s;
         self.runs_with_skipped_faults += u64::from(observation.skipped_faults > 0);
 
         if let Some(pools) = &private.parts {
@@ -327,12 +348,18 @@ impl ContestantResults {
 
         for timing in timings {
             self.latencies.add_sample(timing.latency);
-            if let Some((sum, count)) = self
+            if let Some(slot) = self
                 .time_slots
                 .get_mut(find_time_slot(timing.began, slot_length))
             {
-                *sum += u128::from(timing.latency.as_ns());
-                *count += 1;
+                slot.operations += 1;
+                slot.total_latency_ns += u128::from(timing.latency.as_ns());
+            }
+        }
+
+        for began in &private.unfinished {
+            if let Some(slot) = self.time_slots.get_mut(find_time_slot(*began, slot_length)) {
+                slot.is_unfinished = true;
             }
         }
 
@@ -357,6 +384,26 @@ impl ContestantResults {
                 latencies.add_sample(timing.latency);
             }
         }
+    }
+
+    /// With its true latency, an unanswered operation could move above a percentile.
+    fn add_cut_latencies(&mut self, run: &Observation) {
+        let Some(shortest) = run.private.shortest_unanswered else {
+            return;
+        };
+
+        for id in [MeasureId::Mean, MeasureId::P50, MeasureId::P99] {
+            let is_reached = run.values[id as usize] >= Some(shortest.as_ms_f64());
+            if (id == MeasureId::Mean || is_reached) && !self.cut_latencies.contains(&id) {
+                self.cut_latencies.push(id);
+            }
+        }
+    }
+
+    /// Returns the mean number of successes and conflicts per second.
+    pub(super) fn calculate_answers_per_s(&self) -> Option<f64> {
+        let (throughput, _) = self.mean(MeasureId::Throughput as usize)?;
+        Some(throughput + self.conflicts_per_s / self.values.len() as f64)
     }
 
     #[doc(hidden)]
@@ -498,6 +545,7 @@ impl LatencyDistribution {
 }
 
 const TIME_SLOTS: usize = 120;
+const FIRST_SLOT_OF_LAST_TENTH: usize = TIME_SLOTS - TIME_SLOTS / 10;
 
 /// Returns the index of a time slot, which can be [`TIME_SLOTS`] at the end of a run.
 fn find_time_slot(at: SimTime, length: SimDuration) -> usize {

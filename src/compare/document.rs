@@ -11,6 +11,9 @@ use crate::base::SimDuration;
 use crate::monitor::ProtocolEvents;
 use crate::report::convert_warning_to_json;
 
+/// A correction of a measure increases the version, and adds a case to [`explain_correction`].
+const MEASURES_VERSION: u32 = 1;
+
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ComparisonReport {
     pub scenario: String,
@@ -18,6 +21,9 @@ pub struct ComparisonReport {
     /// `complete`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub complete: Option<bool>,
+    /// Files of earlier releases lack the field, and have the version 0.
+    #[serde(default)]
+    pub measures_version: u32,
     pub seeds: Vec<String>,
     pub seeds_run: u64,
     pub duration_s: f64,
@@ -52,6 +58,10 @@ pub struct ContestantEntry {
     pub consistency: ConsistencyEntry,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub latency_parts: Vec<LatencyPartsEntry>,
+    /// True if an unanswered operation has the outcome `fail`, which version 0 of the measures left
+    /// out of the latencies.
+    #[serde(skip)]
+    has_failed_timeouts: bool,
 }
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -133,6 +143,7 @@ pub struct LoadTestResult {
     pub contestant: String,
     /// The request rate is the number of operations that clients start per second.
     pub offered_per_s: f64,
+    /// Counts successes and conflicts, because both are answers.
     pub served_per_s: f64,
     pub mean_ms: f64,
     pub p50_ms: f64,
@@ -183,6 +194,7 @@ impl ComparisonReport {
         ComparisonReport {
             scenario: comparison.scenario.clone(),
             complete: None,
+            measures_version: MEASURES_VERSION,
             seeds: comparison.seeds.iter().map(ToString::to_string).collect(),
             seeds_run: comparison.runs,
             duration_s: comparison.duration.as_secs_f64(),
@@ -232,6 +244,7 @@ impl ContestantEntry {
                 .collect(),
             consistency: contestant.guarantees.convert_to_entry(),
             latency_parts: contestant.parts.list_entries(),
+            has_failed_timeouts: contestant.has_failed_timeouts,
         }
     }
 
@@ -327,7 +340,7 @@ impl LoadTestResult {
             Some(LoadTestResult {
                 contestant: contestant.name.clone(),
                 offered_per_s: offered,
-                served_per_s: contestant.mean(MeasureId::Throughput as usize)?.0,
+                served_per_s: contestant.calculate_answers_per_s()?,
                 mean_ms: latencies.calculate_mean_in_ms()?,
                 p50_ms: latencies.calculate_quantile_in_ms(0.5)?,
                 p99_ms: latencies.calculate_quantile_in_ms(0.99)?,
@@ -412,7 +425,9 @@ impl BaselineDiff {
         for entry in &now.contestants {
             let name = &entry.name;
             match before.contestants.iter().find(|other| other.name == *name) {
-                Some(earlier) => found.compare_contestant(earlier, entry, &shared),
+                Some(earlier) => {
+                    found.compare_contestant(before.measures_version, earlier, entry, &shared)
+                }
                 None => {
                     let note = format!("the baseline does not contain {name}");
                     found.notes.push(note);
@@ -433,9 +448,11 @@ impl BaselineDiff {
         found
     }
 
-    /// Adds the changes of one contestant. `shared` pairs the positions of the seeds of both reports.
+    /// Adds the changes of one contestant. `version` is that of the measures in `earlier`. `shared`
+    /// pairs the positions of the seeds of both reports.
     fn compare_contestant(
         &mut self,
+        version: u32,
         earlier: &ContestantEntry,
         entry: &ContestantEntry,
         shared: &[(usize, usize)],
@@ -451,11 +468,7 @@ impl BaselineDiff {
             let b = entry.measures.iter().find(is_same);
             let Some((a, b)) = a.zip(b) else { continue };
 
-            // Earlier releases counted only the lost writes that the last read of a key showed.
-            if measure.name == MEASURES[MeasureId::LostWrites as usize].name
-                && earlier.losses.is_null()
-            {
-                let why = "the baseline has only a lower bound";
+            if let Some(why) = explain_correction(measure.name, version, earlier, entry) {
                 self.notes.push(format!(
                     "{}: {} is not compared, because {why}",
                     entry.name, measure.name
@@ -484,6 +497,33 @@ impl BaselineDiff {
 
             self.changes.push(ChangedMeasure { text, worse_by });
         }
+    }
+}
+
+/// Returns the reason if the value of `measure` in a baseline has another meaning than in `entry`.
+fn explain_correction(
+    measure: &str,
+    version: u32,
+    baseline: &ContestantEntry,
+    entry: &ContestantEntry,
+) -> Option<&'static str> {
+    use MeasureId::*;
+
+    let is_one_of = |ids: &[MeasureId]| ids.iter().any(|id| MEASURES[*id as usize].name == measure);
+
+    if is_one_of(&[LostWrites]) && baseline.losses.is_null() {
+        // The release counted only the lost writes that the last read of a key showed.
+        Some("the baseline has only a lower bound")
+    } else if version >= 1 {
+        None
+    } else if is_one_of(&[LongestOutage, TotalOutage, Recovery]) {
+        Some("the baseline counts time in which no client asked")
+    } else if is_one_of(&[Unanswered]) {
+        Some("the baseline leaves out failed operations")
+    } else if is_one_of(&[Mean, P50, P90, P99, P999, Max]) && entry.has_failed_timeouts {
+        Some("the baseline leaves out reads that timed out")
+    } else {
+        None
     }
 }
 

@@ -45,11 +45,10 @@ measures! {
     Max = "latency_max_ms", "max", "ms", Less;
     Throughput = "throughput_per_s", "throughput", "/s", More;
     Unanswered = "unanswered_share", "unanswered", "%", Less;
-    /// The longest time in which no operation of any client succeeded.
-    LongestOutage = "longest_outage_s", "longest time without a success", "s", Less;
-    /// The total outage time contains only outages that are longer than `clients.retry`.
-    TotalOutage = "total_outage_s", "all times without a success", "s", Less;
-    /// The recovery from a fault ends with the first response to an operation that began after the
+    /// The longest outage in which no operation of any client had an answer.
+    LongestOutage = "longest_outage_s", "longest outage of the cluster", "s", Less;
+    TotalOutage = "total_outage_s", "all outages of the cluster", "s", Less;
+    /// The recovery from a fault ends with the first answer to an operation that began after the
     /// fault.
     Recovery = "recovery_ms", "after a fault", "ms", Less;
     Messages = "messages_per_operation", "messages", "/op", Less;

@@ -13,6 +13,7 @@
 mod charts;
 pub mod comparison;
 pub mod document;
+mod endings;
 mod guarantees;
 mod latency_parts;
 mod measures;

@@ -7,18 +7,19 @@
 //! If timed-out operations were ignored, a protocol that never responds would look fast. The
 //! latency of a timed-out operation is the client timeout.
 
+use super::endings::{EndedOperation, OperationEnding, list_endings};
 use super::guarantees::JudgedLevels;
 use super::measures::{ALL_MEASURES, MEASURES, MeasureId};
 use super::stalls::StalledLatency;
 use crate::base::{ClientId, Seed, SimDuration, SimTime, find_quantile};
-use crate::check::{Outage, Verdict};
+use crate::check::Verdict;
 use crate::history::{Completion, HistoryOperation};
 use crate::monitor::{ProtocolEvents, TWO_WRITERS};
 use crate::report::figures::{OptionalFigure, RunFigures};
 use crate::report::summary_line::list_checked_levels;
-use crate::run::{FaultOccurrence, LatencyPool, Outcome};
+use crate::run::{FaultOccurrence, LatencyPool, OutagePeriod, Outcome};
 use crate::scenario::Scenario;
-use crate::workload::{is_abort, is_read_only};
+use crate::workload::is_read_only;
 
 /// The measures of one run of one contestant.
 ///
@@ -66,6 +67,14 @@ pub struct PrivateObservation {
     pub(super) unreached_outage: Option<SimDuration>,
     /// A pool for each of the `kinds`, if the run has split its latencies.
     pub(super) parts: Option<Vec<LatencyPool>>,
+    /// A statistic of the latency that reaches this value is a lower bound.
+    pub(super) shortest_unanswered: Option<SimDuration>,
+    /// True if an unanswered operation has the outcome `fail`.
+    pub(super) has_failed_timeouts: bool,
+    /// The start of each operation that was pending at the end of the run.
+    pub(super) unfinished: Vec<SimTime>,
+    /// Over the same time as the throughput.
+    pub(super) conflicts_per_s: f64,
 }
 
 #[doc(hidden)]
@@ -103,17 +112,17 @@ impl Observation {
                 levels: list_checked_levels(&run),
                 judged: JudgedLevels::new(&run),
                 protocol_events: run.protocol_events,
-                stalled: StalledLatency::default(),
-                unreached_outage: None,
-                parts: None,
+                ..PrivateObservation::default()
             },
             ..Observation::default()
         };
 
         if observation.cut.is_none() {
-            observation.add_operation_timings(scenario, &run, operations);
+            let endings = list_endings(scenario, &run, operations);
+            observation.add_operation_timings(scenario, &run, operations, &endings);
             observation.measure_latency();
-            observation.measure_run(scenario, &run, operations);
+            observation.measure_service(scenario, &run, &endings);
+            observation.measure_run(&run, &endings);
             observation.private.unreached_outage = observation.find_unreached_outage(&run);
             observation.fault_occurrences = run.strikes;
         }
@@ -138,8 +147,8 @@ impl Observation {
         scenario: &Scenario,
         run: &Outcome,
         operations: &[HistoryOperation],
+        endings: &[EndedOperation],
     ) {
-        let history = &run.history;
         let mut client_regions = Vec::new();
         if let Some(topology) = &scenario.network.topology {
             let clients = (0..scenario.clients.clients).map(ClientId);
@@ -151,8 +160,14 @@ impl Observation {
 
         let begin = SimTime::ZERO + scenario.warmup;
         let end = find_end_of_measurement(scenario);
+
+        // A long `retry` must not hide a cluster that has stopped, but usual latency is no timeout.
         let tenth = SimDuration::from_ns(end.since(begin).as_ns() / 10);
-        let time = |index: usize| history.events[index].time;
+        let min_outage = run
+            .outages
+            .map_or(SimDuration::ZERO, |all| all.min_duration);
+        let last_moments = scenario.clients.retry.min(tenth.max(min_outage));
+
         let has_transactions = scenario.workload().has_steps();
         let mut has_timed_out = Vec::new();
         let run_parts = run.private().latency_parts.as_ref();
@@ -160,31 +175,32 @@ impl Observation {
         let mut failed = 0;
         let mut aborted = 0;
 
-        for operation in operations {
-            let is_measured = |began: &SimTime| (begin..=end).contains(began);
-            let Some(began) = time(operation.invoked).filter(is_measured) else {
-                continue;
-            };
-
-            if operation.outcome == Completion::Fail {
-                let completion = operation.returned.map(|event| &history.events[event]);
-                failed += u64::from(has_transactions);
-                aborted += u64::from(completion.is_some_and(is_abort));
+        for (operation, timing) in operations.iter().zip(endings) {
+            let EndedOperation { began, ending, .. } = *timing;
+            if !(begin..=end).contains(&began) {
                 continue;
             }
 
-            // Unanswered operations from the last moments of a run are ignored.
-            let is_unanswered = end.since(began) > scenario.clients.retry.min(tenth);
-            let ended = match operation.returned {
-                Some(returned) => time(returned),
-                None if is_unanswered => Some(end),
-                None => None,
-            };
-            let Some(ended) = ended else {
+            let is_unanswered = ending == OperationEnding::Unanswered;
+            if !is_unanswered && ending != OperationEnding::Success {
+                failed += 1;
+                aborted += u64::from(ending == OperationEnding::Abort);
                 continue;
-            };
+            }
 
-            has_timed_out.push(operation.outcome == Completion::Info);
+            if timing.ended.is_none() {
+                self.private.unfinished.push(began);
+
+                // An operation from the last moments of a run has had no time for an answer.
+                if end.since(began) <= last_moments {
+                    continue;
+                }
+            }
+
+            let ended = timing.ended.unwrap_or(end);
+            has_timed_out.push(is_unanswered);
+            self.private.has_failed_timeouts |= operation.outcome == Completion::Fail;
+
             let is_read = has_transactions && is_read_only(&operation.f, &operation.input);
             let name = if is_read { "read" } else { operation.f.name() };
             let kind = intern_string(name, &mut self.kinds);
@@ -211,10 +227,11 @@ impl Observation {
 
         self.private.parts = run_parts.is_some().then_some(pools);
 
-        let timed_out = has_timed_out
-            .iter()
-            .filter(|has_timed_out| **has_timed_out)
-            .count() as u64;
+        let timings = self.timings.iter().zip(&has_timed_out);
+        let unanswered = timings.filter(|(_, has_timed_out)| **has_timed_out);
+        let timed_out = unanswered.clone().count() as u64;
+        self.private.shortest_unanswered = unanswered.map(|(timing, _)| timing.latency).min();
+
         let all = self.timings.len() as u64 + failed;
         self.store_value(MeasureId::Unanswered, calculate_percentage(timed_out, all));
 
@@ -254,56 +271,46 @@ impl Observation {
         }
     }
 
-    fn measure_run(
-        &mut self,
-        scenario: &Scenario,
-        outcome: &Outcome,
-        operations: &[HistoryOperation],
-    ) {
-        let time = |index: usize| outcome.history.events[index].time.unwrap_or_default();
-        let mut ok = Vec::new();
-        for operation in operations {
-            if operation.outcome == Completion::Ok
-                && let Some(returned) = operation.returned
-            {
-                ok.push((time(operation.invoked), time(returned)));
-            }
-        }
-
-        let mut ends: Vec<SimTime> = ok.iter().map(|(_, ended)| *ended).collect();
-        ends.sort_unstable();
-
+    /// Measures the time from the end of the warm-up to the end of the workload.
+    fn measure_service(&mut self, scenario: &Scenario, run: &Outcome, endings: &[EndedOperation]) {
         let begin = SimTime::ZERO + scenario.warmup;
         let end = scenario.end_of_workload();
         let seconds = end.since(begin).as_secs_f64();
 
         // A response after the warm-up counts, even if its operation began during the warm-up.
-        let completed = ends
-            .iter()
-            .filter(|ended| (begin..=end).contains(ended))
-            .count();
+        let calculate_rate = |ending: OperationEnding| {
+            let selected = endings.iter().filter(|one| one.ending == ending);
+            let ends = selected.filter_map(|one| one.ended);
+            let count = ends.filter(|at| (begin..=end).contains(at)).count();
+            (seconds > 0.0).then(|| count as f64 / seconds)
+        };
         self.store_value(
             MeasureId::Throughput,
-            (seconds > 0.0).then(|| completed as f64 / seconds),
+            calculate_rate(OperationEnding::Success),
         );
+        self.private.conflicts_per_s = calculate_rate(OperationEnding::Conflict).unwrap_or(0.0);
 
-        let [longest, total] =
-            measure_outages(&ends, (begin, end.max(begin)), scenario.clients.retry);
+        let outages = &run.private().partial_outages.of_cluster;
+        let [longest, total] = measure_outages(outages, (begin, end));
         self.store_value(MeasureId::LongestOutage, longest.as_secs_f64());
         self.store_value(MeasureId::TotalOutage, total.as_secs_f64());
 
-        let recoveries = measure_recovery_times(&outcome.strikes, &ok, (begin, end));
+        let recoveries = measure_recovery_times(&run.strikes, endings, (begin, end));
         let total: f64 = recoveries.iter().map(|time| time.as_ms_f64()).sum();
         let mean = (!recoveries.is_empty()).then(|| total / recoveries.len() as f64);
         self.store_value(MeasureId::Recovery, mean);
+    }
 
+    /// Measures the whole run, including its warm-up.
+    fn measure_run(&mut self, outcome: &Outcome, endings: &[EndedOperation]) {
         let two_writers = self.private.figures.find_protocol_counter(TWO_WRITERS);
         let share = two_writers.and_then(|runs| calculate_percentage(runs, 1));
         self.store_value(MeasureId::TwoWriters, share);
 
         let counters = &outcome.counters;
-        let per_operation =
-            |count: u64| (!ends.is_empty()).then(|| count as f64 / ends.len() as f64);
+        let is_success = |one: &&EndedOperation| one.ending == OperationEnding::Success;
+        let successes = endings.iter().filter(is_success).count();
+        let per_operation = |count: u64| (successes > 0).then(|| count as f64 / successes as f64);
         self.store_value(MeasureId::Messages, per_operation(counters.messages_sent));
 
         if self.private.figures.reports(OptionalFigure::BytesSent) {
@@ -361,18 +368,19 @@ fn calculate_percentage(part: u64, whole: u64) -> Option<f64> {
     (whole > 0).then(|| 100.0 * part as f64 / whole as f64)
 }
 
-/// Returns the longest outage, and the sum of all outages that are longer than `min`.
-fn measure_outages(
-    ends: &[SimTime],
-    (from, to): (SimTime, SimTime),
-    min: SimDuration,
-) -> [SimDuration; 2] {
-    let gaps = Outage::list_gaps(ends, from, to).into_iter();
-    let total = gaps
-        .clone()
-        .filter(|gap| *gap > min)
-        .fold(SimDuration::ZERO, |sum, gap| sum + gap);
-    [gaps.max().unwrap_or_default(), total]
+/// Returns the longest outage and the sum of all outages, as far as they lie in the measured time.
+fn measure_outages(outages: &[OutagePeriod], (begin, end): (SimTime, SimTime)) -> [SimDuration; 2] {
+    let mut longest = SimDuration::ZERO;
+    let mut total = SimDuration::ZERO;
+
+    for outage in outages {
+        let until = end.min(outage.start + outage.duration);
+        let duration = until.since(begin.max(outage.start));
+        longest = longest.max(duration);
+        total = total + duration;
+    }
+
+    [longest, total]
 }
 
 fn list_times_of_harmful_faults(faults: &[FaultOccurrence]) -> impl Iterator<Item = SimTime> {
@@ -384,80 +392,44 @@ fn list_times_of_harmful_faults(faults: &[FaultOccurrence]) -> impl Iterator<Ite
         .map(|fault| fault.at)
 }
 
-/// `operations` contains the start and end times of successful operations, sorted by start time.
+/// `operations` are in the order of their invocations.
 fn measure_recovery_times(
     faults: &[FaultOccurrence],
-    operations: &[(SimTime, SimTime)],
+    operations: &[EndedOperation],
     (begin, end): (SimTime, SimTime),
 ) -> Vec<SimDuration> {
-    // `first_success[i]` is the earliest time at which one of `operations[i..]` succeeded.
-    let mut first_success = vec![end; operations.len() + 1];
-    for (index, (_, ended)) in operations.iter().enumerate().rev() {
-        first_success[index] = first_success[index + 1].min(*ended);
+    // A fault has an occurrence for each of its nodes.
+    let mut times: Vec<SimTime> = list_times_of_harmful_faults(faults).collect();
+    times.retain(|at| (begin..end).contains(at));
+    times.dedup();
+    if times.is_empty() {
+        return Vec::new();
     }
 
-    let times = list_times_of_harmful_faults(faults).filter(|at| (begin..end).contains(at));
-    let next = |at: SimTime| operations.partition_point(|(began, _)| *began < at);
-
-    times.map(|at| first_success[next(at)].since(at)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn time_from_seconds(seconds: u64) -> SimTime {
-        SimTime::from_ns(seconds * 1_000_000_000)
+    // `first_answer[i]` is the earliest answer to one of `operations[i..]`.
+    let mut first_answer = vec![end; operations.len() + 1];
+    for (index, operation) in operations.iter().enumerate().rev() {
+        let answer = operation.find_time_of_answer().unwrap_or(end);
+        first_answer[index] = first_answer[index + 1].min(answer);
     }
 
-    const SECONDS: fn(u64) -> SimDuration = SimDuration::from_secs;
+    // `last_end[i]` is the time until which one of `operations[..i]` is pending.
+    let mut last_end = vec![SimTime::ZERO];
+    for (index, operation) in operations.iter().enumerate() {
+        last_end.push(last_end[index].max(operation.ended.unwrap_or(SimTime::MAX)));
+    }
 
-    #[test]
-    fn outages_at_the_start_and_end_of_a_run_are_counted() {
-        let outages = |successes: &[u64]| {
-            let successes: Vec<SimTime> =
-                successes.iter().copied().map(time_from_seconds).collect();
-            super::measure_outages(
-                &successes,
-                (time_from_seconds(10), time_from_seconds(100)),
-                SECONDS(10),
-            )
+    let measure = |at: SimTime| {
+        let next = operations.partition_point(|operation| operation.began < at);
+
+        // Time in which no client asks says nothing about the cluster.
+        let start = match operations.get(next).filter(|one| one.began < end) {
+            Some(first) if last_end[next] <= at => first.began,
+            Some(_) => at,
+            None => return (last_end[next] > at).then(|| last_end[next].min(end).since(at)),
         };
+        Some(first_answer[next].since(start))
+    };
 
-        assert_eq!(outages(&[]), [SECONDS(90), SECONDS(90)]);
-        assert_eq!(
-            outages(&[5, 20, 30, 60, 95, 200]),
-            [SECONDS(35), SECONDS(65)]
-        );
-        assert_eq!(
-            outages(&[15, 25, 35, 45, 55, 65, 75, 85, 95]),
-            [SECONDS(10), SECONDS(0)]
-        );
-    }
-
-    #[test]
-    fn recovery_ignores_operations_that_began_before_the_fault() {
-        let fault = |kind, s| FaultOccurrence {
-            kind,
-            at: time_from_seconds(s),
-            until: time_from_seconds(s),
-        };
-
-        let faults = [
-            fault("crash", 5),
-            fault("crash", 20),
-            fault("heal", 25),
-            fault("pause", 60),
-        ];
-        let operations = [(11, 12), (19, 21), (22, 40), (23, 30), (50, 51)]
-            .map(|(a, b)| (time_from_seconds(a), time_from_seconds(b)));
-        assert_eq!(
-            measure_recovery_times(
-                &faults,
-                &operations,
-                (time_from_seconds(10), time_from_seconds(100))
-            ),
-            [SECONDS(10), SECONDS(40)]
-        );
-    }
+    times.into_iter().filter_map(measure).collect()
 }

@@ -155,16 +155,8 @@ impl Column {
     }
 
     pub(super) fn is_lower_bound(self, contestant: &ContestantResults) -> bool {
-        // The latency of an unanswered operation ends at the timeout of its client.
-        let has_more_unanswered = |percent: f64| {
-            let shares = Column::Measure(MeasureId::Unanswered).list_values(contestant);
-            shares.iter().any(|share| *share > percent)
-        };
-
         match self {
-            Column::Measure(MeasureId::Mean) => has_more_unanswered(0.0),
-            Column::Measure(MeasureId::P99) => has_more_unanswered(1.0),
-            Column::Measure(MeasureId::P50) => has_more_unanswered(50.0),
+            Column::Measure(id) if contestant.cut_latencies.contains(&id) => true,
             Column::Measure(MeasureId::Outage)
                 if contestant.unreached_outage.is_some() && self.occurs_in(&[contestant]) =>
             {

@@ -476,22 +476,20 @@ impl<'a> Distribution<'a> {
     /// The values have no meaning if the histogram is empty.
     fn list_statistics(&self) -> Vec<(&'static str, u128)> {
         let histogram = self.histogram;
-        let mut p50 = histogram.median().unwrap_or(0);
-        let mut p99 = histogram.calculate_quantile(990).unwrap_or(0);
+        let min = histogram.min.unwrap_or(0);
+
+        // Only the minimum and the maximum are not rounded down. Among less than 100 values, p99
+        // is the maximum.
+        let p50 = histogram.median().unwrap_or(0).max(min);
+        let p99 = if histogram.total < 100 {
+            histogram.max
+        } else {
+            histogram.calculate_quantile(990).unwrap_or(0).max(min)
+        };
+
         let mut statistics = Vec::new();
-
         if self.has_min {
-            let min = histogram.min.unwrap_or(0);
             statistics.push(("min", min.into()));
-
-            // Only the minimum and the maximum are not rounded down. Among less than 100 values,
-            // p99 is the maximum.
-            p50 = p50.max(min);
-            p99 = if histogram.total < 100 {
-                histogram.max
-            } else {
-                p99.max(min)
-            };
         }
 
         statistics.push(("p50", p50.into()));

@@ -114,7 +114,7 @@ const DURABILITY: &[FigureSpec] = &[
     },
     FigureSpec {
         name: "unread",
-        doc: "acknowledged writes to a key that no client read afterwards",
+        doc: "acknowledged writes that no read returned, to a key that no client read afterwards",
         label: Some("never read afterwards"),
         old_column: Some("unread"),
         read: |run, _| Some(durability(run)?.unread),

@@ -30,6 +30,13 @@ pub(super) fn draw_timeline(
     let peak = counts.iter().copied().max().unwrap_or(0);
     let heading = style_text(HEADING, format!("{:<14}", "timeline"));
 
+    // The last column ends with the run, so it may cover less time than the other columns.
+    if let Some(last) = counts.last_mut() {
+        let covered = axis.ended - (axis.columns as u64 - 1) * axis.width;
+        let scaled = u128::from(*last) * u128::from(axis.width) / u128::from(covered);
+        *last = scaled.min(peak.into()) as u64;
+    }
+
     // The height of a throughput block is rounded up, so that a single operation is visible.
     let block =
         |&count: &u64| BLOCKS[(u128::from(count) * 8).div_ceil(u128::from(peak.max(1))) as usize];

@@ -75,7 +75,7 @@ pub(crate) use mistakes::{find_declared_mistakes, run_and_find_mistakes};
 #[doc(hidden)]
 pub use node_roles::NodeRoles;
 pub use outages::{OutageAccount, OutagePeriod, OutageSummary};
-pub(crate) use outages::{PartialOutage, PartialOutages};
+pub(crate) use outages::{PartialOutage, PartialOutages, can_conflict};
 #[doc(hidden)]
 pub use outcome::PrivateOutcome;
 pub use outcome::{

@@ -6,7 +6,7 @@ use super::execution::Execution;
 use super::losses::{LossAccount, find_survivors};
 use crate::base::{HashTable, SimDuration, SimTime};
 use crate::engine::Power;
-use crate::history::{Completion, Event, Function, History, HistoryOperation, Value};
+use crate::history::{Completion, Event, Function, History, HistoryOperation, Kind, Value};
 use crate::process::Lineage;
 use crate::workload::{is_abort, is_read_only, list_accounts, list_recorded_steps};
 
@@ -65,7 +65,9 @@ pub(super) fn remove_lost_conflicts(
 
     let mut commits: BTreeMap<&Option<Value>, Vec<SimTime>> = BTreeMap::new();
     for access in accesses.iter() {
-        if access.outcome == Completion::Ok && access.f == Function::Write {
+        // The outcome of the access would also be `Ok` for a refused overdraft.
+        let kind = access.returned.map(|event| history.events[event].kind);
+        if kind == Some(Kind::Ok) && access.f == Function::Write {
             commits
                 .entry(&access.key)
                 .or_default()

@@ -7,6 +7,7 @@ mod broken;
 mod cases;
 mod compare;
 mod compare_latency_parts;
+mod compare_measures;
 mod compare_summary;
 mod compare_vary;
 mod csv_formulas;

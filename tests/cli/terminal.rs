@@ -14,6 +14,24 @@ const CUT: &str = "protocol = \"raft\"\nnodes = 3\nduration = \"2s\"\n\
 const ENDLESS: &str =
     "protocol = \"raft\"\nnodes = 3\nduration = \"20d\"\n[limits]\nevents = 100000000000\n";
 
+/// The run ends in the middle of the last column.
+#[test]
+fn throughput_does_not_drop_in_the_last_column() {
+    let folder = Folder::new("last-column");
+    folder.write(
+        "a.toml",
+        "protocol = 'raft'
+         nodes = 1
+         duration = '3050ms'
+         clients = { count = 1, rate = 200, arrivals = 'constant', cas = 0 }",
+    );
+
+    let out = folder.atropos("run a.toml").with(0).out;
+    let row = out.lines().find(|line| line.starts_with("  throughput"));
+    let heights: Vec<char> = row.unwrap().chars().rev().take(2).collect();
+    assert_eq!(heights[0], heights[1], "{out}");
+}
+
 #[test]
 fn color_follows_the_flag_and_the_environment() {
     let folder = Folder::new("colour");

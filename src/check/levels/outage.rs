@@ -50,11 +50,7 @@ impl Outage {
     }
 
     /// Cuts the time from `start` to `end` at each of the ascending `successes`.
-    pub(crate) fn list_gaps(
-        successes: &[SimTime],
-        start: SimTime,
-        end: SimTime,
-    ) -> Vec<SimDuration> {
+    fn list_gaps(successes: &[SimTime], start: SimTime, end: SimTime) -> Vec<SimDuration> {
         let mut gaps = Vec::new();
         let mut previous = start;
         for &success in successes {

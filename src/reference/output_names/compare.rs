@@ -12,9 +12,10 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// latency of the operations of one run
             ["latency_mean_ms", "latency_p50_ms", "latency_p90_ms", "latency_p99_ms",
                 "latency_p999_ms", "latency_max_ms"];
-            /// successful operations per simulated second
+            /// successful operations per simulated second, by the time of their response, up to
+            /// `clients.until`
             ["throughput_per_s", "throughput"] as "{}, in text {}";
-            /// percentage of operations that timed out
+            /// percentage of all operations that timed out or have an unknown result
             ["unanswered_share", "unanswered"] as "{}, in text {}";
             /// percentage of the [transactions](isolation.md#transactions-in-simulated-runs) that
             /// the protocol aborted. Only comparisons with transactions have it
@@ -33,14 +34,13 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// percentage of the keys that an outage affected
             ["outages_writes_affected_percent", "outages_reads_affected_percent",
                 "keys without writes", "keys without reads"] as "{}, {}, in text {}, {}";
-            /// longest time without a successful operation on any key, after the warm-up. It misses
-            /// the outage of one shard, and the text omits it
+            /// longest [outage](results.md#outages) of all operations of the whole cluster, as far as
+            /// it lies between the warm-up and `clients.until`. It misses the outage of one shard,
+            /// and the text omits it
             ["longest_outage_s"];
-            /// sum of all such times that are longer than `clients.retry`, the time after which a
-            /// client tries another node
+            /// sum of all such outages
             ["total_outage_s"];
-            /// time from a fault to the first success of an operation that began after it; mean
-            /// over the faults of a run
+            /// mean [time to recover](#recovery-from-a-fault) from the faults of a run
             ["recovery_ms", "after a fault"] as "{}, in text {}";
             /// messages, bytes and syncs of the whole run, divided by the successful operations.
             /// Bytes can be [not reported](results.md#figures-that-are-not-reported)
@@ -96,6 +96,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// the scenario, false after an interrupt, the seeds that all contestants finished, and
             /// the number of seeds that ran
             ["scenario", "complete", "seeds", "seeds_run"];
+            /// grows when a release corrects a measure; see [Regression tests](#regression-tests)
+            ["measures_version"];
             /// length of a run (for programs, until `clients.until`), and of the start of each run
             /// that the measures exclude
             ["duration_s", "warmup_s"];
@@ -126,7 +128,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// difference and the ratio of the means with their confidence intervals, and the
             /// effect size (Hedges' g)
             ["contrasts": "a", "b", "detected", "difference", "estimate", "ratio", "effect"];
-            /// results of `--sweep-load` at each request rate
+            /// results of `--sweep-load` at each request rate: the [answers](results.md#outages) per
+            /// second, and the latency of all runs together
             ["load": "offered_per_s", "served_per_s", "mean_ms", "p50_ms", "p99_ms"];
             /// in `vary.json`, the varied keys
             ["keys"];

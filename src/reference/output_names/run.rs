@@ -245,7 +245,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// the client, the function, and the key as JSON
             ["process", "f", "key"];
             /// the argument and the result as JSON, and how the operation ended: `ok`, `fail` or
-            /// `info`
+            /// `info`. Only `ok` has a result, and a refused overdraft, whose result is `"overdrawn"`
             ["input", "output", "outcome"];
             /// time of the invocation, and of the response or the timeout; the latter is empty if
             /// the run ended first

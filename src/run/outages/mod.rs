@@ -256,15 +256,10 @@ impl OutageMeter<'_> {
         part: u32,
         key: u32,
     ) -> Option<Attempt> {
-        // A compare-and-set or an attempt to take a lock can fail although the cluster works.
-        let cannot_fail = matches!(
-            operation.f,
-            Function::Read | Function::Write | Function::Get | Function::Put
-        );
         let result = match operation.outcome {
             _ if operation.returned.is_none() => AttemptResult::Pending,
             Completion::Info => AttemptResult::Unanswered,
-            Completion::Fail if cannot_fail => AttemptResult::Unanswered,
+            Completion::Fail if !can_conflict(&operation.f) => AttemptResult::Unanswered,
             Completion::Ok | Completion::Fail => AttemptResult::Answered,
         };
 
@@ -506,6 +501,14 @@ impl OutageMeter<'_> {
         let last_delay = cluster.delays.last().map_or(end, |delay| delay.1);
         !has_recovered && self.run_end <= last_delay + estimate_usual_pause(during_outage)
     }
+}
+
+/// A compare-and-set or an attempt to take a lock can fail although the cluster works.
+pub(crate) fn can_conflict(f: &Function) -> bool {
+    !matches!(
+        f,
+        Function::Read | Function::Write | Function::Get | Function::Put
+    )
 }
 
 /// Returns the disjoint periods in which a delayed operation waited.

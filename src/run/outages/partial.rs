@@ -9,8 +9,10 @@ use crate::base::SimDuration;
 use crate::history::Value;
 
 /// A field is `None` if it was not measured.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct PartialOutages {
+    /// The outages that are not partial: no operation of any key or client had an answer.
+    pub(crate) of_cluster: Vec<OutagePeriod>,
     pub(crate) of_keys: Option<PartialOutage>,
     pub(crate) of_clients: Option<PartialOutage>,
 }
@@ -82,6 +84,7 @@ impl OutageMeter<'_> {
         });
 
         PartialOutages {
+            of_cluster,
             of_keys,
             of_clients,
         }

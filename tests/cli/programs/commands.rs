@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::{create_folder, find_check, parse_results, test_node};
+use crate::compare_measures::find_mean;
 use crate::folder::Folder;
 
 /// Answers `init`, writes a record and leads in the term `$1`, or else in a term of its own. It
@@ -314,6 +315,37 @@ fn compare_reports_the_measured_time_of_a_program() {
 
     let json = parse_results(&folder.atropos(&format!("{compare} --json")).with(0));
     assert_eq!(json["duration_s"], 2.0);
+}
+
+/// A read of a program that times out ends `fail`.
+#[test]
+fn compare_counts_reads_that_time_out() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    test_node(&folder, "-w lin-kv --node-count 1").with(0);
+
+    let path = "results/maelstrom-lin-kv.toml";
+    let contestants = "[[contestant]]\nname = \"a\"\n[[contestant]]\nname = \"b\"\n";
+    folder.write(path, folder.read(path) + contestants);
+
+    // The node answers nothing after the warm-up.
+    let pause = r#"faults=[{kind="pause",target=0,at="900ms",for="1h"}]"#;
+    let settings = format!("--set {pause} --set compare.warmup=1s --set clients.timeout=100ms");
+    let compare = format!("compare {path} --seeds 0..1 --json {settings}");
+    let json = parse_results(&folder.atropos(&compare));
+
+    let mut latencies = json["contestants"][0]["latency_ms"]
+        .as_array()
+        .unwrap()
+        .iter();
+    let reads = latencies.find(|entry| entry["of"] == "read");
+    assert_eq!(
+        reads.map(|entry| &entry["mean"]),
+        Some(&100.0.into()),
+        "{json}"
+    );
+    assert_eq!(find_mean(&json, "unanswered_share"), Some(100.0));
 }
 
 /// Otherwise its stored results and shards would count as those of other settings.
