@@ -27,6 +27,7 @@ mod list;
 mod measures;
 mod profiles;
 mod programs;
+mod recounts;
 mod reference;
 mod regressions;
 mod run;
