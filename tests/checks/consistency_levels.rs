@@ -238,18 +238,18 @@ fn stale_reads_are_checked_for_linearizable_writes() {
 }
 
 #[test]
-fn stale_reads_violate_all_levels_but_linearizable_writes() {
+fn stale_reads_violate_only_the_levels_of_reads() {
     check_levels_of_stale_reads(&["raft"], 8);
 }
 
 #[test]
 #[ignore = "takes some seconds"]
-fn stale_reads_violate_all_levels_but_linearizable_writes_in_many_seeds() {
+fn stale_reads_violate_only_the_levels_of_reads_in_many_seeds() {
     check_levels_of_stale_reads(&["raft", "multi-paxos"], 50);
 }
 
-/// Stale reads satisfy `linearizable-writes` in every seed. Each of the other levels is violated in
-/// some seed.
+/// Stale reads satisfy `linearizable-writes` and `durability` in every seed. Each of the other levels
+/// is violated in some seed.
 fn check_levels_of_stale_reads(protocols: &[&str], seeds: u64) {
     let violated = [
         "linearizable",
@@ -257,17 +257,16 @@ fn check_levels_of_stale_reads(protocols: &[&str], seeds: u64) {
         "monotonic-reads",
         "monotonic-writes",
         "writes-follow-reads",
-        "durability",
     ];
     let more = format!(
-        "\n[check]\nlevels = [\"linearizable-writes\", \"{}\"]\n",
+        "\n[check]\nlevels = [\"linearizable-writes\", \"durability\", \"{}\"]\n",
         violated.join("\", \"")
     );
 
     let objects = Specification::new(ModelName::CasRegister, Value::Nil);
     for protocol in protocols {
         let scenario = stale(protocol, &more);
-        let mut invalid = [0; 6];
+        let mut invalid = [0; 5];
         for seed in (0..seeds).map(Seed) {
             let outcome = registry::run(&scenario, seed, &mut ());
             let verdict = |level: &str| {
@@ -285,6 +284,7 @@ fn check_levels_of_stale_reads(protocols: &[&str], seeds: u64) {
                 Verdict::Valid,
                 "{protocol} {seed}"
             );
+            assert_eq!(verdict("durability"), Verdict::Valid, "{protocol} {seed}");
             assert_eq!(
                 verdict("linearizable"),
                 Verdict::Invalid,
