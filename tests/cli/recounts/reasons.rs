@@ -58,7 +58,13 @@ const REASONS: &[(&str, &[&str])] = &[
     ),
     (
         "the simulator counts it",
-        &["events", "sim_seconds", "end_ns", "faults_*"],
+        &[
+            "events",
+            "sim_seconds",
+            "end_ns",
+            "faults_*",
+            "measures_send_buffers_*",
+        ],
     ),
     (
         "the nodes report it",
