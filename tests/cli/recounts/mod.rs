@@ -100,7 +100,12 @@ fn recounts_agree_in_200_drawn_scenarios() {
     let mut always_zero = Vec::from_iter(recount_empty_run().0.into_keys());
     always_zero.retain(|name| !is_confirmed(name));
 
-    assert_eq!(always_zero, [""; 0]);
+    // No drawn system brings back a write. `check/levels/tests/durability.rs` has such histories.
+    always_zero.retain(|name| name != "measures_durability_resurrected");
+    assert_eq!(
+        always_zero, [""; 0],
+        "these recounts have only confirmed zeros"
+    );
 }
 
 /// A measure that only some protocols have appears in no file of the drawn scenarios.

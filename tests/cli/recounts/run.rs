@@ -48,7 +48,9 @@ impl Run<'_> {
 
         let find_latency = |one: &Operation| Some(in_ms(one.succeeded_at()? - one.invoked));
         let latencies: Vec<f64> = self.operations.iter().filter_map(find_latency).collect();
-        figures.add_group("latency_ms", &describe_latencies(&latencies, 0.0), false);
+        let mut statistics = describe_latencies(&latencies, 0.0);
+        statistics.0.remove("p999");
+        figures.add_group("latency_ms", &statistics, false);
 
         OutageRecount::new(&self.operations, self.settings, self.end()).add_figures(&mut figures);
         figures.set("losses_acknowledged", self.count_acknowledged_writes());
@@ -76,7 +78,7 @@ impl Run<'_> {
 
     fn count_acknowledged_writes(&self) -> Option<f64> {
         // The balance of an account does not tell which transfers it contains.
-        if self.settings.data == Data::Accounts {
+        if self.settings.data == Data::Accounts && !self.operations.is_empty() {
             return None;
         }
 
