@@ -10,6 +10,7 @@
 //! use atropos::{base::Seed, check::Verdict, registry, scenario};
 //!
 //! let text = br#"
+//!     edition = 2
 //!     protocol = "raft"
 //!     duration = "5s"
 //!     faults = [{ kind = "crash", target = "leader", at = "2s", for = "1s" }]

@@ -11,7 +11,7 @@ use crate::run::{
     CHECKS, Outcome, ProtocolMistake, Watcher, allow_twins, find_declared_mistakes,
     run_and_find_mistakes, unfold,
 };
-use crate::scenario::{ProtocolSpec, Scenario, list_valid_names, sections};
+use crate::scenario::{Declarations, ProtocolSpec, Scenario, list_valid_names, sections};
 
 /// The protocols that a program can run. See the [example](crate#test-your-own-protocol).
 /// The function [`cli::run`](crate::cli::run) provides the commands of atropos for these protocols.
@@ -121,11 +121,23 @@ impl Registry {
         };
 
         let protocol = &self.protocols[index];
-        let run = || (protocol.run)(&unfold(scenario, seed), seed, watcher);
-        if index < self.builtin_count {
-            let mut context = RunContext {
+        let is_builtin = index < self.builtin_count;
+        let run = || {
+            let mut scenario = unfold(scenario, seed).into_owned();
+            scenario.private_mut().declared = Declarations {
                 checks: protocol.spec.checks,
-                twin: Some(allow_twins(protocol.run)),
+                admin_commands: if is_builtin {
+                    &[]
+                } else {
+                    protocol.spec.admin_commands
+                },
+            };
+            (protocol.run)(&scenario, seed, watcher)
+        };
+
+        if is_builtin {
+            let mut context = RunContext {
+                runner: Some(allow_twins(protocol.run)),
                 ..RunContext::default()
             };
             return context.enter(run);

@@ -8,7 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::LazyLock;
 
 use super::exit_code::format_name_suggestion;
-use super::warnings::print_warning;
+use super::warnings::{print_advice, print_warning};
 use super::{CommandError, Result};
 use crate::base::decode_text;
 use crate::base::keys::ProgramFile;
@@ -16,7 +16,7 @@ use crate::registry::explain_missing_protocol;
 use crate::scenario::toml_strings::replace_strings;
 use crate::scenario::{
     Contestant, ContestantSelection, Diagnostics, Opened, ProtocolSpec, Reader, Scenario, Source,
-    find_name_within_two_edits,
+    advise_on_edition, find_name_within_two_edits,
 };
 
 /// The name of a scenario is its path in the folder `scenarios`, such as `raft/storm`.
@@ -35,6 +35,13 @@ pub(super) fn load_scenario(
     load_scenario_and_files(protocols, argument, set).map(|(scenario, _)| scenario)
 }
 
+fn create_reader(protocols: &[ProtocolSpec]) -> Reader<'_> {
+    let is_shipped = |path: &str, text: &str| {
+        find_shipped_file_content(Path::new(path)) == Some(text.as_bytes())
+    };
+    Reader::new(protocols).with_shipped_scenarios(is_shipped)
+}
+
 /// The files that a scenario refers to, by the names that it uses for them.
 pub(super) type ReferencedFiles = BTreeMap<String, Opened>;
 
@@ -44,7 +51,7 @@ pub(super) fn load_scenario_and_files(
     set: &[String],
 ) -> Result<(Scenario, ReferencedFiles)> {
     let (scenario, files) = read_scenario_and_files(protocols, argument, set)?;
-    print_warnings(&scenario);
+    print_warnings([&scenario]);
 
     Ok((scenario, files))
 }
@@ -62,7 +69,7 @@ fn read_scenario_and_files(
         files.borrow_mut().insert(name.to_owned(), file.clone());
         Ok(file)
     };
-    let reader = Reader::new(protocols).set(set).opener(&open);
+    let reader = create_reader(protocols).set(set).opener(&open);
 
     let scenario = match split_contestant_name(argument) {
         None => read_scenario(protocols, argument, |source| reader.read(source))?,
@@ -111,7 +118,7 @@ impl ScenarioText {
         varied: usize,
         chosen: ContestantSelection,
     ) -> Result<Vec<Contestant>> {
-        let reader = Reader::new(protocols)
+        let reader = create_reader(protocols)
             .set(set)
             .with_varied_values(varied)
             .opener(&open_referenced_file);
@@ -129,9 +136,7 @@ impl ScenarioText {
         chosen: ContestantSelection,
     ) -> Result<Vec<Contestant>> {
         let all = self.read_contestants(protocols, set, varied, chosen)?;
-        for contestant in &all {
-            print_warnings(&contestant.scenario);
-        }
+        print_warnings(all.iter().map(|contestant| &contestant.scenario));
         Ok(all)
     }
 }
@@ -152,9 +157,7 @@ pub(super) fn load_scenarios_of_argument(
     set: &[String],
 ) -> Result<Vec<(String, Scenario)>> {
     let all = read_scenarios_of_argument(protocols, argument, set)?;
-    for (_, scenario) in &all {
-        print_warnings(scenario);
-    }
+    print_warnings(all.iter().map(|(_, scenario)| scenario));
     Ok(all)
 }
 
@@ -186,13 +189,13 @@ pub(super) fn load_scenario_from_text(
     text: &str,
     set: &[String],
 ) -> Result<Scenario> {
-    let reader = Reader::new(protocols)
+    let reader = create_reader(protocols)
         .set(set)
         .opener(&open_referenced_file);
     let scenario = read_scenario_text(protocols, path, text.as_bytes(), |source| {
         reader.read(source)
     })?;
-    print_warnings(&scenario);
+    print_warnings([&scenario]);
 
     Ok(scenario)
 }
@@ -224,9 +227,16 @@ pub(super) fn relocate_programs(text: &str, scenario: &Scenario, folder: &Path) 
     })
 }
 
-fn print_warnings(scenario: &Scenario) {
-    for warning in &scenario.warnings {
-        print_warning(warning);
+/// `scenarios` are those of one file.
+fn print_warnings<'s>(scenarios: impl IntoIterator<Item = &'s Scenario> + Clone) {
+    for scenario in scenarios.clone() {
+        for warning in &scenario.warnings {
+            print_warning(warning);
+        }
+    }
+
+    if let Some(advice) = advise_on_edition(scenarios) {
+        print_advice(&advice);
     }
 }
 
@@ -281,7 +291,7 @@ pub(super) fn rewrite_relative_paths(
     let text = read_scenario(protocols, named, |source| {
         // The reader rejects a file that is no text.
         let text = decode_text(source.text).unwrap_or_default();
-        Reader::new(protocols)
+        create_reader(protocols)
             .opener(&open)
             .read_all(source, ContestantSelection::All)
             .map(|_| text)

@@ -116,7 +116,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     }
 
     let text = scenario_file::relocate_programs(&shrunk.text, &small, &folder);
-    let text = copy_referenced_files(&text, &files, &mut batch)?;
+    let text = copy_referenced_files(&text, &small, &files, &mut batch)?;
     let written = scenario_file
         .write_all(text.as_bytes())
         .and_then(|()| scenario_file.flush());
@@ -471,13 +471,15 @@ fn read_variant(
 /// names of the copies.
 fn copy_referenced_files(
     text: &str,
+    scenario: &Scenario,
     files: &ReferencedFiles,
     batch: &mut FileBatch,
 ) -> Result<String> {
+    let has_programs = !scenario.list_program_files().is_empty();
     let mut copies = Vec::new();
     let text = replace_strings(text, &mut |string| {
         // A copy of a program would lack the files that it imports.
-        if ProgramFile::KEYS.contains(&string.key.as_str()) {
+        if has_programs && ProgramFile::KEYS.contains(&string.key.as_str()) {
             return None;
         }
 

@@ -2,13 +2,13 @@
 
 use clap::Args;
 
-use super::warnings::{add_new_mistakes, fail_at_errors, format_warning};
+use super::warnings::{add_new_mistakes, fail_at_errors, format_advice, format_warning};
 use super::{CommandContext, CommandError, ExitCode, Result, scenario_file};
 use crate::base::pluralize;
 use crate::report::Json;
 use crate::report::palette::{GOOD, style_text};
 use crate::run::ProtocolMistake;
-use crate::scenario::{LocatedError, Scenario};
+use crate::scenario::{LocatedError, Scenario, advise_on_edition};
 
 /// Check scenario files and report all mistakes in them
 #[derive(Debug, Args)]
@@ -35,6 +35,7 @@ pub(super) fn validate_scenarios(
         let valid_scenarios = scenarios.as_deref().unwrap_or_default();
         let mistakes = list_declared_mistakes(valid_scenarios, session.mistakes);
         let mut warnings = list_warnings(valid_scenarios);
+        let advice = advise_on_edition(valid_scenarios.iter().map(|(_, scenario)| scenario));
 
         let failure = scenarios.err().or(fail_at_errors(&mistakes).err());
         if failure.is_some() {
@@ -47,6 +48,11 @@ pub(super) fn validate_scenarios(
             // The flush keeps the messages of stdout and stderr in order.
             session.out.flush()?;
             writeln!(session.err, "{}", format_warning(warning))?;
+        }
+
+        if let Some(advice) = advice {
+            session.out.flush()?;
+            writeln!(session.err, "{}", format_advice(&advice))?;
         }
 
         if args.json {

@@ -47,16 +47,27 @@ pub(super) fn fail_at_invalid_defaults(mistakes: &[ProtocolMistake]) -> Result<(
     fail_at_errors(&mistakes)
 }
 
-/// Prints each warning once, although contestants and seeds share warnings, and a command can load
-/// a file several times.
 pub(super) fn print_warning(warning: &LocatedError) {
+    print_once(format_warning(warning));
+}
+
+pub(super) fn print_advice(advice: &str) {
+    print_once(format_advice(advice));
+}
+
+pub(super) fn format_advice(advice: &str) -> String {
+    format!("note: {advice}")
+}
+
+/// Contestants and seeds share warnings, and a command can load a file several times.
+fn print_once(line: String) {
     static PRINTED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
     let mut printed = PRINTED.lock().unwrap_or_else(PoisonError::into_inner);
 
-    let line = format_warning(warning);
-    if printed.insert(line.clone()) {
+    if !printed.contains(&line) {
         // A closed stderr must not stop the command.
         let _ = writeln!(EscapingWriter::for_terminal(anstream::stderr()), "{line}");
+        printed.insert(line);
     }
 }
 

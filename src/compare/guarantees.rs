@@ -40,7 +40,7 @@ struct Levels(Vec<ConsistencyPromise>);
 impl Guarantees {
     /// Takes the levels that all nodes declare in all variants.
     pub(crate) fn declare(&mut self, protocol: &ProtocolSpec, scenario: &Scenario) {
-        for variant in scenario.variants.list_scenarios().chain([scenario]) {
+        for variant in scenario.list_variants().chain([scenario]) {
             let common = &variant.protocol_settings;
             let tables = variant.node_settings.iter();
             let of_nodes = tables.map(|table| table.merge_with(common));

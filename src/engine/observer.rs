@@ -41,7 +41,7 @@ pub trait Observer<P: Process> {
     ) {
     }
 
-    /// Reports a [`Happening::Fault`] if the fault has a public [`Action`].
+    /// Reports a [`Happening::Fault`].
     #[doc(hidden)]
     fn on_fault_began(
         &mut self,
@@ -50,24 +50,22 @@ pub trait Observer<P: Process> {
         targets: &[NodeId],
         lasts: Option<SimDuration>,
     ) {
-        if let Some(action) = &action.clone().into_public() {
-            self.on_happening(
-                at,
-                &Happening::Fault {
-                    action,
-                    targets,
-                    lasts,
-                },
-            );
-        }
+        let action = &action.clone().into_public();
+        self.on_happening(
+            at,
+            &Happening::Fault {
+                action,
+                targets,
+                lasts,
+            },
+        );
     }
 
-    /// Reports a [`Happening::Over`] if the fault has a public [`Action`].
+    /// Reports a [`Happening::Over`].
     #[doc(hidden)]
     fn on_fault_ended(&mut self, at: SimTime, action: &FaultAction, targets: &[NodeId]) {
-        if let Some(action) = &action.clone().into_public() {
-            self.on_happening(at, &Happening::Over { action, targets });
-        }
+        let action = &action.clone().into_public();
+        self.on_happening(at, &Happening::Over { action, targets });
     }
 
     /// Called before a node handles the signal of a `shutdown`.

@@ -149,8 +149,8 @@ pub(super) const KEYS: &[Key] = keys! {
     /// link, the message does not wait for another one. The default is false.
     overtakes = None, KeyKind::Bool;
     /// If true, `receiver-role` and `sender-role` also release messages after the node has
-    /// restarted. The default is false, on which stored seeds rely: after its first crash, the new
-    /// roles of a node then release nothing. The other values of `release` always outlast restarts.
+    /// restarted. Otherwise, the new roles of a node release nothing after its first crash. The other
+    /// values of `release` always outlast restarts.
     across_restarts = None, KeyKind::Bool;
 };
 

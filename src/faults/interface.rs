@@ -1,7 +1,8 @@
 //! The fault schedule as users of the library see it.
 //!
 //! These types are exhaustive, so they cannot grow. The simulator converts them to [`ScheduledFault`]
-//! and [`FaultAction`], which can.
+//! and [`FaultAction`], which can. A kind of fault without a variant is an [`Action::Admin`] with a
+//! reserved command. So the public schedule is complete, and a program can remove or move any fault.
 
 use std::fmt;
 
@@ -97,7 +98,8 @@ pub enum Action {
     TargetedMessages(TargetedMessageFault),
     /// Holds single messages until a node has changed, or until [`Fault::lasts`] has passed.
     Hold(HoldFault),
-    /// Sends an admin command of the protocol.
+    /// Sends an admin command of the protocol. Commands that begin with `fault:` are reserved for
+    /// further faults, such as [`Action::kill`]. [`Action::kind`] tells them apart.
     Admin {
         /// The name of the command, followed by node ids if the command needs them.
         command: String,
@@ -140,9 +142,7 @@ impl Fault {
 
     #[doc(hidden)]
     pub fn from_settings(kind: &str, table: &Settings) -> Result<Self, KeyProblem> {
-        ScheduledFault::from_settings(kind, table)?
-            .into_public()
-            .ok_or_else(|| KeyProblem::new("kind", format!("`{kind}` has no `Action`")))
+        ScheduledFault::from_settings(kind, table).map(ScheduledFault::into_public)
     }
 
     #[doc(hidden)]
@@ -166,18 +166,32 @@ impl Fault {
 }
 
 impl ScheduledFault {
-    /// Returns `None` if the kind of fault has no [`Action`].
-    pub(crate) fn into_public(self) -> Option<Fault> {
-        Some(Fault {
+    pub(crate) fn into_public(self) -> Fault {
+        Fault {
             when: self.when,
-            action: self.action.into_public()?,
+            action: self.action.into_public(),
             lasts: self.lasts,
             max_down: self.max_down,
-        })
+        }
     }
 }
 
+const KILL: &str = "fault:kill";
+const SHUTDOWN: &str = "fault:shutdown";
+
 impl Action {
+    /// Creates the fault `kill`: the processes of the nodes end at once, and their hosts keep running.
+    pub fn kill(target: Target) -> Self {
+        let command = KILL.to_owned();
+        Action::Admin { command, target }
+    }
+
+    /// Creates the fault `shutdown`: the processes of the nodes stop in order.
+    pub fn shutdown(target: Target) -> Self {
+        let command = SHUTDOWN.to_owned();
+        Action::Admin { command, target }
+    }
+
     /// Returns the name of the fault in scenarios, such as `crash`.
     pub fn kind(&self) -> &'static str {
         self.to_private().kind()
@@ -212,7 +226,7 @@ impl Action {
     pub fn resolve_link_endpoints(&mut self, resolve: impl FnMut(&Target, bool) -> Vec<NodeId>) {
         let mut action = self.to_private();
         action.resolve_link_endpoints(resolve);
-        *self = action.into_public().expect("the variant stays the same");
+        *self = action.into_public();
     }
 
     #[doc(hidden)]
@@ -233,17 +247,20 @@ macro_rules! conversions {
         impl Action {
             fn to_private(&self) -> FaultAction {
                 match self.clone() {
+                    Action::Admin { command, target } if command == KILL => FaultAction::Kill(target),
+                    Action::Admin { command, target } if command == SHUTDOWN => FaultAction::Shutdown(target),
                     $(Action::$Variant $fields => FaultAction::$Variant $fields,)+
                 }
             }
         }
 
         impl FaultAction {
-            pub(crate) fn into_public(self) -> Option<Action> {
-                $(if let FaultAction::$Variant $fields = self {
-                    return Some(Action::$Variant $fields);
-                })+
-                None
+            pub(crate) fn into_public(self) -> Action {
+                match self {
+                    FaultAction::Kill(target) => Action::kill(target),
+                    FaultAction::Shutdown(target) => Action::shutdown(target),
+                    $(FaultAction::$Variant $fields => Action::$Variant $fields,)+
+                }
             }
         }
     };

@@ -62,8 +62,6 @@ pub struct FaultKind {
     /// Returns true for the actions that `parse` creates.
     matches: fn(&FaultAction) -> bool,
     parse: Option<ActionParser>,
-    /// False if the public [`Action`] has no variant for this kind of fault.
-    pub(crate) has_public_action: bool,
     /// Name of the counter for the effects of scheduled faults.
     pub counter: Option<&'static str>,
     /// The scenario key that sets the probability of a fault has the same name as the fault.
@@ -101,7 +99,6 @@ const COMMON: FaultKind = FaultKind {
     is_time_optional: false,
     matches: |_| false,
     parse: None,
-    has_public_action: true,
     counter: None,
     probability: None,
     is_tolerated: true,
@@ -178,6 +175,9 @@ pub const SECTION: Section = Section {
         when = None, KeyKind::MomentCondition;
         /// The fault occurs only before this time.
         until = None, TIME;
+        /// If true, the fault is meant to miss at times, so no run warns that it had no effect. The
+        /// key changes no run.
+        may_miss = None, KeyKind::Bool;
     },
 };
 
@@ -346,12 +346,9 @@ mod tests {
             for form in kind.forms {
                 let fault = parse_fault(kind, form).unwrap();
                 let public = fault.clone().into_public();
-                assert_eq!(public.is_some(), kind.has_public_action, "{}", kind.name);
 
-                if let Some(public) = public {
-                    assert_eq!(public.to_private(), fault);
-                    assert_eq!(public.action.target(), fault.action.target());
-                }
+                assert_eq!(public.to_private(), fault);
+                assert_eq!(public.action.target(), fault.action.target());
             }
         }
     }

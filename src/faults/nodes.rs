@@ -61,7 +61,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         forms: &[&["target"]],
         matches: |action| matches!(action, FaultAction::Kill(_)),
         parse: Some(|table| Ok(FaultAction::Kill(parse_target(table)))),
-        has_public_action: false,
         counter: Some("crashes"),
         is_opt_in: true,
         generators: &[FaultGenerator::new(
@@ -80,7 +79,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         forms: &[&["target"]],
         matches: |action| matches!(action, FaultAction::Shutdown(_)),
         parse: Some(|table| Ok(FaultAction::Shutdown(parse_target(table)))),
-        has_public_action: false,
         counter: Some("crashes"),
         is_opt_in: true,
         generators: &[FaultGenerator::new(

@@ -74,13 +74,13 @@ settings! {
         /// `[[faults]]` with random times or targets, and to `liveness.core`. The default is the
         /// `max_down` of the protocol, and most protocols have no limit.
         pub max_down: Option<u32> = None, KeyKind::Quota;
-        /// Version of the search, by default 1. A version keeps its runs in later releases. Version 2
+        /// Version of the search. Version 2
         /// turns on `check.health` and `check.restart`. It also varies the sizes of roles, the timeout
         /// of clients, the bandwidth, the offset of clocks and the jitter of timers, and has more
         /// settings and bursts.
         pub version: u64 = const { 1 }, VERSION;
-        /// Version of a seed that names none, by default `version`. When you raise `version`, set
-        /// this key to the old value: stored seeds then keep their runs, and sweeps write new seeds
+        /// Version of a seed that names none, by default `version`. When you raise `edition`, set
+        /// this key to 1: stored seeds then keep their runs, and sweeps write new seeds
         /// as `0x2a+v2`.
         pub plain_seeds: Option<u64> = None, VERSION;
         /// If true, some seeds of version 2 replace `clients.timeout`. The default is true, unless

@@ -45,7 +45,7 @@ mod wasm;
 pub(crate) use child::abandon_current_turns;
 pub(crate) use host::{Host, HostEvent, HostTime};
 pub(crate) use kernel::{DiskEvent, Segment, SyncOutcome, find_host, find_ip_address};
-pub(crate) use language::{RunnerKind, asks_for_unbuffered_python};
+pub(crate) use language::RunnerKind;
 pub(crate) use lockstep::{Guest, GuestFailure, Input, MIN_SLEEP, Output, START_OF_RUN_NS, Turn};
 pub(crate) use log::NodeLog;
 pub(crate) use program::{Program, check_environment};

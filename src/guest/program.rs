@@ -1,5 +1,6 @@
 //! The settings of a program, and its start.
 
+use super::language::asks_for_unbuffered_python;
 use super::{Guest, GuestFailure, RunnerKind};
 use crate::base::SimDuration;
 use crate::base::keys::{KeyKind, KeyProblem, ProgramFile, quote_input, settings};
@@ -36,11 +37,15 @@ settings! {
         /// allocation or lock, and a thread can stall for up to 3 ms. If false, a thread runs until
         /// it waits or yields.
         pub(super) preemption: bool = const { true };
-        /// Number of values of `PYTHONHASHSEED`, of which each process of Python draws one. With the
-        /// default 1, all nodes hash strings alike, which real processes do not.
+        /// Number of values of `PYTHONHASHSEED`, of which each process of Python draws one. With 1,
+        /// all nodes hash strings alike, which real processes do not.
         pub(crate) hash_seeds: u64 = const { 1 }, KeyKind::count(1..=1_000, "seeds");
-        /// If true, the stdout of a Python program keeps its output until a flush, as on a pipe.
-        pub(super) buffered_stdout: bool = const { false };
+        /// If true, the stdout of a Python program keeps its output until a flush, as on a pipe. The
+        /// default does not apply to a program that asks for `-u` or `PYTHONUNBUFFERED`.
+        may_buffer_stdout as buffered_stdout: bool = const { false };
+        /// True if the stdout of a Python program keeps its output.
+        pub(super) buffered_stdout: bool => may_buffer_stdout
+            && (settings.is_set_by_scenario("buffered_stdout") || !asks_for_no_buffer(file.as_ref(), &environment));
         /// If true, a WebAssembly module has a file system in memory. It is empty at each start.
         pub(super) temporary_files: bool = const { false };
         /// If true, a loop that only polls pauses for an eighth of the time since the last input or
@@ -117,6 +122,15 @@ impl Program {
                    `--features wasm`";
         Err(GuestFailure::CannotStart(why.to_owned()))
     }
+}
+
+fn asks_for_no_buffer(file: Option<&ProgramFile>, environment: &[String]) -> bool {
+    let is_set = |entry: &String| {
+        entry
+            .strip_prefix("PYTHONUNBUFFERED=")
+            .is_some_and(|value| !value.is_empty())
+    };
+    file.is_some_and(asks_for_unbuffered_python) || environment.iter().any(is_set)
 }
 
 pub(crate) fn check_environment(entries: &[String]) -> Result<(), KeyProblem> {

@@ -91,13 +91,6 @@ pub(crate) struct CommandLine {
 }
 
 impl ServerConfig {
-    /// Returns `None` unless `settings` has the keys of servers.
-    pub(crate) fn read(settings: &Settings) -> Option<Self> {
-        settings
-            .has_key("client")
-            .then(|| Self::from_settings(settings))
-    }
-
     pub(crate) fn describe_client(&self) -> Option<CommandLine> {
         let client = self.client.as_ref()?;
 

@@ -1,15 +1,9 @@
 //! The key `first_leader`, which protocols with elections share.
 
 use crate::base::NodeId;
-use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target};
+use crate::base::keys::{Key, KeyProblem, Settings, Target};
 
-pub(super) const KEY: Key = Key::new(
-    "first_leader",
-    KeyKind::Target,
-    "Node that the first election prefers: an id, or a place such as \"region:eu-west-1\", which \
-     stands for its first node. The node leads unless a fault or a timeout interferes. By default, \
-     the election decides.",
-);
+pub(super) const KEY: Key = Key::FIRST_LEADER;
 
 pub(super) fn read(settings: &Settings) -> Option<NodeId> {
     match settings.target(KEY.name)? {

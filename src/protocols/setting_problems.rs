@@ -82,7 +82,7 @@ pub(super) fn check_run_duration(
     consequence: &str,
 ) -> Option<KeyProblem> {
     let duration = duration?;
-    let has_first_leader = first_leader::read(settings).is_some();
+    let has_first_leader = settings.has_key(first_leader::KEY.name);
     if timeout < duration || !settings.is_set_by_scenario(key) || has_first_leader {
         return None;
     }

@@ -57,6 +57,7 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         // Heartbeats must be more frequent than the timeouts in the other examples.
         "arangodb.heartbeat_interval" => "\"1s\"",
         "expect.sometimes" => "\"crashes\"",
+        "edition" => "2",
         "compare.warmup" => "\"1s\"",
         "program.interpreter" | "servers.client_interpreter" => "\"python3\"",
         "program.availability" | "servers.availability" => "0.99",

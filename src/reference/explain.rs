@@ -1,6 +1,7 @@
 //! Describes keys, faults, checks and other names for `atropos explain`.
 
 use super::columns::{MAX_WIDTH, align_columns, shorten_text_to_line, wrap_and_indent_paragraph};
+use super::editions::describe_default;
 use super::output_names::{OutputRow, find_meaning_of_message};
 use super::{Reference, Topic};
 use crate::base::keys::{CheckSpec, Key, KeyKind, Moment, ScenarioItem};
@@ -214,9 +215,13 @@ impl Reference {
             ("type", key.kind.name().to_owned()),
             ("unit", key.kind.unit_name().unwrap_or_default().to_owned()),
             ("range", range.unwrap_or_default()),
-            ("default", key.default.unwrap_or_default().to_owned()),
+            ("default", describe_default(section, key, str::to_owned)),
             ("since", key.since.to_owned()),
         ];
+        if (section, key.name) == ("", "edition") {
+            rows.extend(self.list_rows_of_editions());
+        }
+
         let mut random_faults = self.list_keys_of_random_faults();
 
         if random_faults
@@ -297,7 +302,12 @@ impl Reference {
     }
 
     fn describe_section(&self, entry: &ScenarioSection) -> String {
-        let keys: Vec<_> = entry.section.keys.iter().map(format_key_row).collect();
+        let keys: Vec<_> = entry
+            .section
+            .keys
+            .iter()
+            .map(|key| format_key_row(entry.section.name, key))
+            .collect();
         let mut text = wrap_and_indent_paragraph(entry.section.doc, INDENT) + "\n";
         text += &align_columns(&keys, INDENT, MAX_WIDTH);
 
@@ -319,7 +329,7 @@ impl Reference {
             .keys
             .iter()
             .chain(&SECTION.keys[1..])
-            .map(format_key_row)
+            .map(|key| format_key_row(SECTION.name, key))
             .collect();
         let names = self.describe_protocols_tolerating_fault(kind.name);
         let counter = find_fault_counter_name(kind).unwrap_or_default().to_owned();
@@ -388,10 +398,11 @@ fn format_topic(doc: &str, rows: &[(&str, String)]) -> String {
     )
 }
 
-fn format_key_row(key: &Key) -> Vec<String> {
-    let default = key
-        .default
-        .map_or(String::new(), |default| format!(", default {default}"));
+fn format_key_row(section: &str, key: &Key) -> Vec<String> {
+    let default = match describe_default(section, key, str::to_owned) {
+        none if none.is_empty() => none,
+        default => format!(", default {default}"),
+    };
     vec![
         key.name.to_owned(),
         format!("{} [{}{default}]", key.doc, key.kind.name()),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
+use super::editions::{describe_default, is_older_name, quote_as_code};
 use super::explain::{DISTRIBUTIONS, describe_required_keys, find_fault_counter_name};
 use super::output_names::format_table_of_messages;
 use super::{NameCategory, Reference, Topic, join_key_path};
@@ -11,6 +12,8 @@ use crate::base::keys::{Key, KeyKind, Target};
 use crate::engine::{COUNTERS, CounterSpec};
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
 use crate::scenario::{OBSERVATIONS, ProtocolSpec, ScenarioSection};
+
+const KEY_COLUMNS: [&str; 6] = ["key", "type", "unit, range", "default", "since", "meaning"];
 
 const INTRODUCTION: &str = include_str!("introduction.md");
 const CHAPTERS: &str = include_str!("chapters.txt");
@@ -174,6 +177,8 @@ impl Reference {
                 "{observations}",
                 format_glossary(["observation", "occurs if"], others),
             ),
+            ("{editions}", self.format_table_of_editions()),
+            ("{older keys}", self.format_table_of_older_keys()),
             ("{effects}", format_counter_table(true)),
             ("{events}", format_counter_table(false)),
             ("{messages}", format_table_of_messages()),
@@ -231,30 +236,33 @@ impl Reference {
     }
 
     fn format_key_table(&self, section: &str, keys: &[Key]) -> String {
-        let row = |key: &Key| {
-            let name = format!(
-                "<a id=\"{}\"></a>`{}`",
-                join_key_path(section, key.name),
-                key.name
-            );
-            let default = key
-                .default
-                .map_or(String::new(), |default| format!("`{default}`"));
-            let kind = key.kind.name().to_owned();
-            let range = self.format_value_range(key);
+        let current = keys.iter().filter(|key| !is_older_name(section, key));
+        let rows: Vec<_> = current
+            .map(|key| self.format_key_row(section, key, key.name))
+            .collect();
+        format_markdown_table(&KEY_COLUMNS, &rows)
+    }
 
-            vec![
-                name,
-                kind,
-                range,
-                default,
-                key.since.to_owned(),
-                key.doc.to_owned(),
-            ]
-        };
+    fn format_table_of_older_keys(&self) -> String {
+        let mut rows = Vec::new();
+        for (section, key) in self.list_older_keys() {
+            rows.push(self.format_key_row(&section, key, &join_key_path(&section, key.name)));
+        }
+        format_markdown_table(&KEY_COLUMNS, &rows)
+    }
 
-        let head = ["key", "type", "unit, range", "default", "since", "meaning"];
-        format_markdown_table(&head, &keys.iter().map(row).collect::<Vec<_>>())
+    fn format_key_row(&self, section: &str, key: &Key, label: &str) -> Vec<String> {
+        vec![
+            format!(
+                "<a id=\"{}\"></a>`{label}`",
+                join_key_path(section, key.name)
+            ),
+            key.kind.name().to_owned(),
+            self.format_value_range(key),
+            describe_default(section, key, quote_as_code),
+            key.since.to_owned(),
+            key.doc.to_owned(),
+        ]
     }
 
     fn format_value_range(&self, key: &Key) -> String {
@@ -476,7 +484,7 @@ fn format_glossary(
     format_markdown_table(&head, &rows.collect::<Vec<_>>())
 }
 
-fn format_markdown_table(head: &[&str], rows: &[Vec<String>]) -> String {
+pub(super) fn format_markdown_table(head: &[&str], rows: &[Vec<String>]) -> String {
     let line = |cells: &Vec<String>| {
         let cells: Vec<String> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
         format!("| {} |\n", cells.join(" | "))

@@ -2,7 +2,7 @@
 
 use super::Reference;
 use super::columns::{MAX_WIDTH, align_columns, wrap_and_indent_paragraph};
-use crate::scenario::ProtocolSpec;
+use crate::scenario::{NEWEST_EDITION, ProtocolSpec};
 
 #[doc(hidden)]
 #[derive(Debug)]
@@ -163,6 +163,7 @@ impl Reference {
 
         Some(format!(
             "# `atropos explain {name}` maps the options of the server to keys.\n\
+             edition = {NEWEST_EDITION}\n\
              extends = \"{name}\"\n\
              description = \"{server} in three regions. The process of the leader is killed.\"\n\
              {THREE_REGIONS}\n{starter}"

@@ -3,13 +3,17 @@
 //! In a new scenario file, `# ` begins a comment. Lines such as `#bugs = []` are disabled keys.
 
 use super::columns::wrap_and_indent_paragraph;
+use super::editions::is_older_name;
 use super::example::list_required_lines;
 use super::{Reference, join_key_path};
 use crate::base::keys::{Key, KeyKind, Section};
 use crate::faults::{FaultKind, SECTION as FAULTS, list_schedulable_fault_kinds};
 use crate::network::topology::SECTION as TOPOLOGY;
 use crate::scenario::sections::{CONTESTANT, EXPECT};
-use crate::scenario::{ProtocolSpec, ScenarioSection, SectionRepetition, list_protocol_checks};
+use crate::scenario::{
+    EditionChange, NEWEST_EDITION, NodeKind, ProtocolSpec, ScenarioSection, SectionRepetition,
+    list_protocol_checks,
+};
 
 /// Planted bugs that a sweep of a new scenario file finds within a few seeds.
 const EASY_BUGS: [&str; 11] = [
@@ -32,7 +36,7 @@ impl Reference {
     #[doc(hidden)]
     pub fn format_starter_scenario(&self, protocol: &ProtocolSpec) -> String {
         let ProtocolSpec { name, section, .. } = protocol;
-        if *name == "servers" {
+        if protocol.node_kind() == NodeKind::Servers {
             return STARTER_OF_SERVERS.to_owned();
         }
 
@@ -61,6 +65,7 @@ impl Reference {
              all keys with their defaults.\n\
              {profile}\
              description = \"Clients use {name} during a crash and a partition.\"\n\
+             edition = {NEWEST_EDITION}\n\
              protocol = \"{name}\"\n\
              seed = 1\n\
              duration = \"30s\"\n\
@@ -91,9 +96,6 @@ impl Reference {
                 text += "# Your own clients can ignore some of these keys.\n";
             }
             text += "count = 4\nkeys = 3\nthink = \"10ms\"\n";
-            if easy.is_some() {
-                text += "serving_nodes_only = true\n";
-            }
         }
 
         if !roles.is_empty() {
@@ -198,9 +200,14 @@ impl Reference {
             _ => format!("{comment}#{header}\n"),
         };
 
-        for key in keys {
+        for key in keys.iter().filter(|key| !is_older_name(name, key)) {
             let example = self.format_example_line(name, key);
-            let default = format_key_default(key, &example);
+            let default = match EditionChange::find(name, key.name) {
+                Some(change) if change.applies_to(protocol) => {
+                    format!("{} = {}", key.name, change.defaults[1])
+                }
+                _ => format_key_default(key, &example),
+            };
 
             // Most keys of `[topology]` cannot be combined.
             let is_exclusive = is_topology && !["nodes", "between", "latency"].contains(&key.name);
@@ -210,6 +217,7 @@ impl Reference {
             text += &match join_key_path(name, key.name).as_str() {
                 "protocol" => format!("protocol = \"{}\"\n", protocol.name),
                 "description" => format!("description = \"A scenario of {}.\"\n", protocol.name),
+                "edition" => format!("edition = {NEWEST_EDITION}\n"),
                 "seed" => "seed = 1\n".to_owned(),
                 _ if is_required => example + "\n",
                 // The example names a file that does not exist.
@@ -315,7 +323,7 @@ impl Reference {
 
         let section = join_key_path(FAULTS.name, kind.name);
         let mut alternatives = String::new();
-        for key in kind.keys {
+        for key in kind.keys.iter().filter(|key| !is_older_name(&section, key)) {
             let example = self.format_example_line(&section, key);
             if kind.is_key_of_hold(key.name) {
                 alternatives += &format_toml_comment(key.doc);

@@ -202,7 +202,7 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
             .map(|description| escape_for_terminal(description) + "\n"),
     );
 
-    if let Some(name) = scenario.variants.selected_name() {
+    if let Some(name) = scenario.name_of_variant() {
         text += &format!(
             "variant selected by this seed: {}\n",
             escape_for_terminal(name)
@@ -236,7 +236,7 @@ fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResul
 
 fn format_settings(scenario: &Scenario) -> String {
     let mut text = format!("{}\n", style_text(HEADING, "settings"));
-    for table in &scenario.tables {
+    for table in scenario.list_written_tables() {
         if table.settings.iter().next().is_none() {
             continue;
         }

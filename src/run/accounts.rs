@@ -11,7 +11,7 @@ use super::transaction_accounts::{count_lost_steps, remove_lost_conflicts, split
 use crate::base::{SimDuration, SimTime};
 use crate::engine::Power;
 use crate::history::{Completion, History, HistoryOperation, Value};
-use crate::scenario::{CheckSettings, Scenario, Workload, sections};
+use crate::scenario::{Scenario, Workload};
 
 pub(super) struct Sharding {
     pub(super) part_name: &'static str,
@@ -81,8 +81,7 @@ impl EndedRun<'_> {
     }
 
     fn calculate_min_outage(&self) -> SimDuration {
-        let settings = self.scenario.section_settings(&sections::CHECK);
-        if let Some(min) = CheckSettings::from_settings(&settings).min_outage {
+        if let Some(min) = self.scenario.private().check.min_outage {
             return min;
         }
 

@@ -15,7 +15,6 @@ use crate::engine::{COUNTERS, MissingEffect};
 use crate::faults::FaultAction;
 use crate::history::{Completion, Function, HistoryOperation};
 use crate::scenario::{LocatedError, Scenario};
-use crate::workload::SECTION as CLIENTS;
 
 /// The warnings of one run.
 #[derive(Clone, Debug, Default)]
@@ -55,12 +54,13 @@ impl Caveats {
         caveats.inspect_faults(scenario, outcome, is_complete);
 
         let mut add = |kind, message| {
-            if let Some(origin) = &scenario.section_settings(&CLIENTS).origin {
+            if let Some(origin) = scenario.origin_of_clients() {
                 caveats.add(kind, origin, message);
             }
         };
 
-        if is_complete && let Some((unread @ 1.., keys)) = count_unread_keys(scenario, outcome) {
+        let needs_all_keys = is_complete && !scenario.private().partial_read_back;
+        if needs_all_keys && let Some((unread @ 1.., keys)) = count_unread_keys(scenario, outcome) {
             let message = format!(
                 "`read_back` was cut short: no final read for {unread} of {keys} keys, so a \
                  lost write can go unnoticed: if the cluster still answers, raise `duration`"
@@ -71,10 +71,10 @@ impl Caveats {
         let is_noticeable = outcome
             .outages
             .is_some_and(|outages| detour >= outages.min_duration);
-        if is_noticeable {
+        if is_noticeable && !scenario.chooses_nodes_of_clients() {
             let message = format!(
                 "nodes that never serve clients delayed an operation by {detour}, which counts in \
-                 latencies and outages: set `clients.serving_nodes_only = true`"
+                 latencies and outages: set `edition = 2`"
             );
             add(CaveatKind::Detour, message);
         }
@@ -91,11 +91,7 @@ impl Caveats {
         scenario: &Scenario,
         (kind, message): (CaveatKind, String),
     ) {
-        let table = scenario
-            .tables
-            .iter()
-            .find(|table| table.header == "[servers]");
-        if let Some(origin) = table.and_then(|table| table.settings.origin.as_ref()) {
+        if let Some(origin) = scenario.origin_of_protocol() {
             self.add(kind, origin, escape_terminal_controls(&message));
         }
     }
@@ -111,13 +107,12 @@ impl Caveats {
 
     fn inspect_faults(&mut self, scenario: &Scenario, outcome: &Outcome, is_complete: bool) {
         let effects = &outcome.private().log.effects;
-        let tables = scenario
-            .tables
-            .iter()
-            .filter(|table| table.header == "[[faults]]");
 
-        for (index, (fault, table)) in scenario.list_faults().iter().zip(tables).enumerate() {
-            let Some(origin) = &table.settings.origin else {
+        for (index, fault) in scenario.list_faults().iter().enumerate() {
+            let Some(table) = scenario.find_table_of_fault(index) else {
+                continue;
+            };
+            let Some(origin) = &table.origin else {
                 continue;
             };
             let is_here = |known: &LocatedError| {
@@ -150,8 +145,12 @@ impl Caveats {
                 self.effective_faults.push(Arc::clone(origin));
             }
 
-            if is_complete && let Some(missing) = missing {
-                let message = describe_missing_effect(missing, &fault.action, &table.settings);
+            let may_miss = table.bool("may_miss") == Some(true);
+            if is_complete
+                && !may_miss
+                && let Some(missing) = missing
+            {
+                let message = describe_missing_effect(missing, &fault.action, table);
                 self.add(CaveatKind::MissingEffect, origin, message);
             }
         }

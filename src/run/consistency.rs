@@ -18,7 +18,7 @@ use crate::check::{
     Specification, Verdict, WeakLevelChecker,
 };
 use crate::history::OutcomeCounts;
-use crate::scenario::{CheckSettings, Scenario, sections};
+use crate::scenario::Scenario;
 
 pub(super) struct HistoryChecker<'a> {
     pub(super) scenario: &'a Scenario,
@@ -437,5 +437,5 @@ pub(super) fn search_within_limits<T>(
 }
 
 pub(super) fn find_search_steps(scenario: &Scenario) -> Option<u64> {
-    CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK)).search_steps
+    scenario.private().check.search_steps
 }

@@ -9,7 +9,7 @@ use crate::engine::{LAST_TIME, Step, World};
 use crate::history::Kind;
 use crate::monitor::{CONVERGENCE, Monitor};
 use crate::process::{Client, Process};
-use crate::scenario::{LivenessSettings, Scenario, sections};
+use crate::scenario::Scenario;
 
 const EVENTS_PER_MEASUREMENT: u64 = 1 << 12;
 
@@ -89,11 +89,10 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
 
 /// If clients stop early, their final reads and the comparison of the replicas need the whole run.
 fn find_first_recovery_check(scenario: &Scenario) -> Option<SimTime> {
-    let settings = LivenessSettings::from_settings(&scenario.section_settings(&sections::LIVENESS));
     let healing = scenario
         .liveness
         .healing
-        .filter(|_| settings.stops_at_recovery)?;
+        .filter(|_| scenario.private().stops_at_recovery == Some(true))?;
 
     scenario
         .clients

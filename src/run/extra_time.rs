@@ -364,6 +364,7 @@ pub(super) fn add_violations(
 ) {
     let mut causes = Vec::new();
     let checks = check_invariants(
+        &[],
         &*execution.monitor(),
         panic,
         execution.world().now(),

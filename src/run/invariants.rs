@@ -5,12 +5,13 @@ use super::erased::ErasedMonitor;
 use super::outcome::{CHECKS, CheckResult, PANIC};
 use super::panics::CaughtPanic;
 use crate::base::SimTime;
-use crate::base::keys::{CheckSpec, RunContext};
+use crate::base::keys::CheckSpec;
 use crate::check::Verdict;
 use crate::monitor::CONVERGENCE;
 
-/// Adds the cause of each violation to `causes`.
+/// Adds the cause of each violation to `causes`. A `declared` check that no monitor reports is unknown.
 pub(super) fn check_invariants(
+    declared: &[CheckSpec],
     monitor: &dyn ErasedMonitor,
     panic: Option<CaughtPanic>,
     ended: SimTime,
@@ -42,19 +43,23 @@ pub(super) fn check_invariants(
             checks.push(CheckResult::violated_at(PANIC, ended, &panic));
             causes.push(Cause::of_panic(PANIC, panic));
         }
-        None => checks.extend(list_unreported_checks(monitor, ended)),
+        None => checks.extend(list_unreported_checks(declared, monitor, ended)),
     }
 
     checks
 }
 
-fn list_unreported_checks(monitor: &dyn ErasedMonitor, ended: SimTime) -> Vec<CheckResult> {
+fn list_unreported_checks(
+    declared: &[CheckSpec],
+    monitor: &dyn ErasedMonitor,
+    ended: SimTime,
+) -> Vec<CheckResult> {
     if monitor.omits_checks() {
         return Vec::new();
     }
 
     let mut unreported = Vec::new();
-    for &CheckSpec { name, .. } in RunContext::with_current(|context| context.checks) {
+    for &CheckSpec { name, .. } in declared {
         let is_check_of_every_run = CHECKS.iter().any(|check| check.name == name);
         if is_check_of_every_run || monitor.names().contains(&name) {
             continue;

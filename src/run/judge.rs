@@ -49,7 +49,7 @@ pub(super) fn judge_run(
         log,
         execution,
     };
-    if let Some(length) = health::find_length_of_twin() {
+    if let Some(length) = scenario.private().twin_length {
         let baseline = judge.prepare_calm_phase(&outcome).measure_baseline(length);
         outcome.private_mut().baseline = baseline.map(Box::new);
         return outcome;
@@ -276,10 +276,12 @@ impl Judge<'_, '_> {
     ) -> Vec<CheckResult> {
         let Outcome { ended, causes, .. } = outcome;
 
-        let mut checks = check_invariants(&*self.execution.monitor(), panic, *ended, causes);
+        let declared = self.scenario.private().declared.checks;
+        let mut checks =
+            check_invariants(declared, &*self.execution.monitor(), panic, *ended, causes);
         if let Some(leases) = self.log.leases.as_deref() {
             let leases = TypedMonitor::new(leases);
-            checks.extend(check_invariants(&leases, None, *ended, causes));
+            checks.extend(check_invariants(declared, &leases, None, *ended, causes));
         }
 
         checks

@@ -17,7 +17,7 @@ use crate::check::{Online, ReportedOperation};
 use crate::engine::LossCause;
 use crate::history::{self, Recorder};
 use crate::monitor::{DurableState, LeaderTracker, LeaseMonitor, ObservationSummary};
-use crate::scenario::{CheckSettings, Scenario, sections};
+use crate::scenario::{CheckSettings, Scenario};
 
 /// Limits the memory of the consistency check during a run to a few tens of megabytes.
 const MAX_STATES: usize = 1 << 16;
@@ -111,7 +111,7 @@ impl<'w> RunLog<'w> {
             checks_leases,
             restarts_nodes,
             ..
-        } = CheckSettings::from_settings(&scenario.section_settings(&sections::CHECK));
+        } = scenario.private().check;
 
         RunLog {
             recorder: Recorder::default(),

@@ -1,7 +1,7 @@
 //! Applies the key `clients.serving_nodes_only`.
 
 use crate::scenario::Scenario;
-use crate::workload::{Ask, NodeChoice, SECTION as CLIENTS, ServiceClient};
+use crate::workload::{Ask, ServiceClient};
 
 /// Clients can send requests to the first `nodes` nodes, of which only the first `serving` ever
 /// serve them.
@@ -11,8 +11,7 @@ pub(crate) fn create_clients_of_serving_nodes<S: Clone>(
     serving: u32,
     nodes: u32,
 ) -> Vec<ServiceClient<S>> {
-    let choice = NodeChoice::from_settings(&scenario.section_settings(&CLIENTS));
-    let known = if choice.serving_nodes_only == Some(true) {
+    let known = if scenario.private().serving_nodes_only {
         serving
     } else {
         nodes

@@ -22,14 +22,11 @@ use super::trace::Watcher;
 use crate::base::keys::{Key, Settings};
 use crate::base::{NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Model, ModelName, SelectedModel};
-use crate::clocks::{self, TimerSettings};
 use crate::engine::{AddedSettings, EnvironmentConfig, NodeConfig, World};
 use crate::monitor::Monitor;
 use crate::process::{BootKind, Client, Context, FinalState, Lineage, NoClient, Process};
 use crate::scenario::{NodeSettings, Scenario};
-use crate::workload::{
-    CalmWorkload, ProbeSettings, SECTION as CLIENTS, TransactionClient, TransactionService,
-};
+use crate::workload::{TransactionClient, TransactionService};
 
 /// Runs a scenario with the nodes, clients, invariants and model of a protocol.
 ///
@@ -320,7 +317,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             monitor,
             mut setup,
         } = self;
-        check_admin_parser(&|command| (cluster.admin)(command).is_some());
+        check_admin_parser(scenario, &|command| (cluster.admin)(command).is_some());
 
         let for_estimates = setup.fit_to_scenario(scenario);
         let find_survivors = cluster.find_survivors.take();
@@ -373,20 +370,14 @@ impl<P: Process> ClusterSetup<P> {
         world.added_settings = self.added_settings.map(Into::into);
         world.set_max_down(scenario.max_down);
 
-        let workload = scenario.section_settings(&CLIENTS);
-        world.reduce_workload_between_faults(CalmWorkload::from_settings(&workload).calm_share);
-
-        let probe_chance = ProbeSettings::from_settings(&workload).probe_chance;
-        if !probe_chance.is_zero() {
-            world.share_answers_of_clients(probe_chance);
+        let private = scenario.private();
+        world.reduce_workload_between_faults(private.calm_share);
+        if !private.probe_chance.is_zero() {
+            world.share_answers_of_clients(private.probe_chance);
         }
 
-        let clock = scenario.section_settings(&clocks::SECTION);
-        if let Some(max) = TimerSettings::from_settings(&clock)
-            .jitter
-            .filter(|max| !max.is_zero())
-        {
-            world.delay_timers(max);
+        if !private.timer_jitter.is_zero() {
+            world.delay_timers(private.timer_jitter);
         }
         if !scenario.list_health_checks().is_empty() {
             world.measure_compactions();
@@ -423,7 +414,7 @@ fn configure_environment(scenario: &Scenario, seed: Seed, setup: &RunSetup) -> E
         clock: scenario.clock,
         service_time: scenario.service_time,
         faults: scenario.list_faults(),
-        triggers: scenario.triggers.clone(),
+        triggers: scenario.list_triggers(),
         healing: scenario.liveness.healing,
         damaged_most: setup.max_damaged_disks.unwrap_or(minority),
     }

@@ -77,7 +77,7 @@ settings! {
 impl Scenario {
     /// Names the checks of the calm phase. Without any, the run has no such phase.
     pub(crate) fn list_health_checks(&self) -> Vec<&'static str> {
-        let own = CheckSettings::from_settings(&self.section_settings(&CHECK));
+        let own = &self.private().check;
         let switches = [own.completion, own.stability, own.cost, own.retention];
 
         HEALTH_CHECKS
@@ -157,12 +157,14 @@ impl Decoder<'_> {
         let mut table = self.decode_section(&CHECK, &[]);
         self.add_checks_of_version(&mut table);
         self.add_nonempty_section_settings("[check]", &table.settings);
+
+        self.private.check = CheckSettings::from_settings(&table.settings);
         let CheckSettings {
             levels: written,
             stops_at_violation,
             measures: all,
             ..
-        } = CheckSettings::from_settings(&table.settings);
+        } = self.private.check.clone();
 
         if all.as_ref().is_some_and(Vec::is_empty) {
             let label = "remove this key to measure nothing";
@@ -356,6 +358,7 @@ impl Decoder<'_> {
 
         let settings = LivenessSettings::from_settings(&table.settings);
         let after = settings.after;
+        self.private.stops_at_recovery = table.settings.bool("stop_at_recovery");
         self.add_nonempty_section_settings("[liveness]", &table.settings);
 
         let nodes = self.nodes;

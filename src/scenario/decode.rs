@@ -16,7 +16,8 @@ use super::pins::is_pin_section;
 use super::sections::{MAX_NODES, list_sections};
 use super::sources::{ScenarioFiles, SourceFile};
 use super::{
-    Diagnostic, FileOpener, OBSERVATIONS, ProtocolSpec, Reader, SectionSettings, sections,
+    Diagnostic, FileOpener, NodeKind, OBSERVATIONS, PrivatePart, ProtocolSpec, Reader,
+    SectionSettings, sections,
 };
 use crate::base::keys::{
     CheckSpec, Key, KeyKind, KeyProblem, Moment, ReferencedFile, ScenarioItem, Section,
@@ -27,6 +28,7 @@ use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::list_schedulable_fault_kinds;
 use crate::faults::swarm::list_random_fault_kinds;
+use crate::guest::ServerConfig;
 use crate::monitor::{DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS};
 use crate::network::topology::Topology;
 
@@ -53,6 +55,10 @@ pub(super) struct Decoder<'p> {
     pub(super) contestants: BTreeSet<String>,
     pub(super) contestant: Option<String>,
     pub(super) tables: Vec<SectionSettings>,
+    /// The value of `swarm.version`, once `[swarm]` is decoded.
+    pub(super) search_version: u64,
+    /// The decoders of the sections fill it in.
+    pub(super) private: PrivatePart,
     pub(super) key: &'static str,
     pub(super) problems: Vec<Diagnostic>,
     /// Errors about missing keys. A key can seem to be missing because of a syntax error.
@@ -90,6 +96,8 @@ impl<'p> Decoder<'p> {
             contestants: BTreeSet::new(),
             contestant: None,
             tables: Vec::new(),
+            search_version: 1,
+            private: PrivatePart::default(),
             key: "",
             problems: Vec::new(),
             missing: Vec::new(),
@@ -137,6 +145,12 @@ impl<'p> Decoder<'p> {
 
     /// If the section is missing, all values are defaults.
     pub(super) fn decode_section(&mut self, section: &Section, inner: &[&str]) -> DecodedTable {
+        let mut table = self.decode_keys_of_section(section, inner);
+        self.add_defaults_of_edition(section, &mut table);
+        table
+    }
+
+    fn decode_keys_of_section(&mut self, section: &Section, inner: &[&str]) -> DecodedTable {
         let Some((name, value)) = self.root.get_key_value(section.name) else {
             return self.decode_table(section.keys, &DeTable::new(), &[]);
         };
@@ -442,9 +456,20 @@ impl<'p> Decoder<'p> {
             Some(range) if value.get_ref().as_str().is_some_and(is_word) => {
                 self.report_unexpected_value(value, range)
             }
-            _ if key.is_table_of_files() => self.decode_host_files(value).map(SettingValue::Table),
+            _ if self.is_table_of_files(key) => {
+                self.decode_host_files(value).map(SettingValue::Table)
+            }
             _ => self.decode_value(key.kind, value),
         }
+    }
+
+    /// True for `servers.files`, whose table has paths instead of keys. `KeyKind` cannot grow.
+    fn is_table_of_files(&self, key: &Key) -> bool {
+        let has_servers = |protocol: &ProtocolSpec| protocol.node_kind() == NodeKind::Servers;
+
+        key.kind == KeyKind::ProtocolSettings
+            && self.protocol.is_some_and(has_servers)
+            && ServerConfig::KEYS.iter().any(|own| own.is(key))
     }
 
     fn decode_value(&mut self, kind: KeyKind, value: &Value<'_>) -> Option<SettingValue> {
@@ -1076,7 +1101,7 @@ fn decode_default_value_in_cluster(key: &Key, nodes: u32) -> Option<SettingValue
     Some(value)
 }
 
-fn parse_default_value(key: &Key, default: &str, nodes: u32) -> Option<SettingValue> {
+pub(super) fn parse_default_value(key: &Key, default: &str, nodes: u32) -> Option<SettingValue> {
     let root = DeTable::new();
     let sources = ScenarioFiles::default();
     let mut decoder = Decoder::new(&root, &Reader::new(&[]), &sources);

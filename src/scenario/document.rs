@@ -9,17 +9,20 @@ use super::decode::{DecodedTable, Decoder};
 use super::diagnostics::{
     find_name_within_two_edits, quote_input, suggest_protocols, suggest_valid_names,
 };
+use super::edition::read_edition;
+use super::faults::DecodedFaults;
+use super::private_part::DecodedSections;
 use super::protocol::list_tables_for_all_links;
 use super::short_runs::exceeds_duration;
 use super::topology::DecodedTopology;
 use super::{
-    Diagnostic, Limits, Scenario, ScenarioSection, SettingsValidator, ValidationContext, Variants,
-    sections,
+    Diagnostic, Limits, PrivatePart, Scenario, ScenarioSection, SettingsValidator,
+    ValidationContext, sections,
 };
 use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
 use crate::base::{ForkedSeed, SimDuration};
 use crate::clocks::{ClockConfig, SECTION as CLOCK};
-use crate::faults::{KINDS, ScheduledFault};
+use crate::faults::{Fault, KINDS, ScheduledFault};
 use crate::network::topology::SECTION as TOPOLOGY;
 use crate::network::{LINK_SECTION, NetworkConfig, SECTION as NETWORK};
 use crate::storage::{DiskConfig, SECTION as DISK};
@@ -81,7 +84,12 @@ impl<'p> Decoder<'p> {
         self.add_settings_of_required_sections(&network, &placement, rest, own.as_ref());
 
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
-        let (faults, triggers, swarm) = self.decode_faults(own.as_ref(), &node_settings);
+        let DecodedFaults {
+            faults,
+            tables: fault_tables,
+            triggers,
+            swarm,
+        } = self.decode_faults(own.as_ref(), &node_settings);
         let pins = self.decode_pins(clients.as_ref());
         self.end_faults_with_workload(own.as_ref(), clients.as_ref(), &mut liveness);
         let liveness =
@@ -98,6 +106,33 @@ impl<'p> Decoder<'p> {
         let is_program = self.read_maelstrom_config(own.as_ref()).is_some();
         let warmup = self.decode_warmup_time(until.filter(|_| is_program));
         self.check_links_and_disks(&network, &disk_table);
+
+        let max_down = self.find_max_down(own.as_ref());
+        let faults: Vec<Fault> = faults
+            .into_iter()
+            .map(ScheduledFault::into_public)
+            .collect();
+        let sections = DecodedSections {
+            network: network.table.settings,
+            links: network
+                .links
+                .into_iter()
+                .map(|link| link.settings)
+                .collect(),
+            disk: disk_table.settings,
+            clock: clock.settings.clone(),
+            clients: self.locate_settings(&clients_table),
+            faults: faults.iter().cloned().zip(fault_tables).collect(),
+        };
+
+        let mut private = PrivatePart {
+            edition: read_edition(self.root),
+            node_kind: self.protocol?.node_kind(),
+            has_fixed_size: self.top.settings.is_set_by_scenario("nodes"),
+            has_client_places: placement.table.settings.has_key("clients"),
+            ..std::mem::take(&mut self.private)
+        };
+        private.set_sections(sections);
 
         let ForkedSeed { seed, forks } = self.top.settings.seed("seed")?;
         Some(Scenario {
@@ -122,17 +157,14 @@ impl<'p> Decoder<'p> {
             clock: ClockConfig::from_settings(&clock.settings),
             clients: clients?,
             service_time: service_time.unwrap_or(SimDuration::ZERO),
-            faults: faults
-                .into_iter()
-                .filter_map(ScheduledFault::into_public)
-                .collect(),
+            faults,
             triggers,
             pins,
             swarm,
-            variants: Variants::default(),
-            max_down: self.find_max_down(own.as_ref()),
+            variants: private,
+            max_down,
             liveness,
-            protocol_settings: own?.settings.mark_as_protocol_section(),
+            protocol_settings: self.locate_settings(&own?).mark_as_protocol_section(),
             node_settings,
             settings_check: SettingsValidator(self.protocol?.validate),
             limits: Limits::from_settings(&limits.settings, nodes?),
@@ -257,7 +289,7 @@ impl<'p> Decoder<'p> {
         rest: [(Section, &DecodedTable); 4],
         own: Option<&DecodedTable>,
     ) {
-        self.add_section_settings("", self.top.settings.clone());
+        self.add_section_settings("", self.list_top_settings_with_edition());
         self.add_section_settings("[network]", network.table.settings.clone());
 
         for link in &network.links {

@@ -1,7 +1,9 @@
 //! Declares the conditions under which keys and planted bugs have an effect.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use super::diagnostics::format_alternatives;
-use super::{CheckSettings, NodeSettings, Scenario, ValidationContext, sections};
+use super::{NodeSettings, Scenario, ValidationContext};
 use crate::base::NodeId;
 use crate::base::keys::{AdminCommand, KeyProblem};
 use crate::faults::FaultAction;
@@ -24,6 +26,8 @@ pub struct EffectScope<'a> {
     pub(super) scenario: &'a Scenario,
     /// The table that the warnings are about, or `None` for the rest of the scenario.
     pub(super) table: Option<&'a NodeSettings>,
+    /// Receives the result of [`Effects::declare_serving_nodes`].
+    pub(super) has_idle_nodes: Option<&'a AtomicBool>,
 }
 
 /// Collects the settings that cannot have an effect in a scenario.
@@ -90,6 +94,13 @@ impl<'a> Effects<'a> {
         }
     }
 
+    /// Clients can send requests to `nodes` nodes, of which only `serving` ever serve them.
+    pub(crate) fn declare_serving_nodes(&mut self, serving: u32, nodes: u32) {
+        if let Some(has_idle_nodes) = self.scope.has_idle_nodes {
+            has_idle_nodes.fetch_or(serving < nodes, Ordering::Relaxed);
+        }
+    }
+
     /// `settings` have an effect only if clients read.
     pub fn require_reads(&mut self, settings: impl IntoIterator<Item = impl Into<&'static str>>) {
         let Scenario { clients, swarm, .. } = self.scenario();
@@ -128,8 +139,7 @@ impl<'a> Effects<'a> {
     }
 
     fn may_restart(&self) -> bool {
-        let settings = self.scenario().section_settings(&sections::CHECK);
-        self.may_crash() || CheckSettings::from_settings(&settings).restarts_nodes
+        self.may_crash() || self.scenario().private().check.restarts_nodes
     }
 
     /// `settings` have an effect only after one of the admin commands `names`.

@@ -6,10 +6,12 @@ use toml::de::DeTable;
 
 use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
+use super::edition::{fit_fault_to_edition, read_edition};
+use super::versions::VERSION;
 use super::{Diagnostic, NodeSettings, sections};
 use crate::base::keys::{
-    AdminArguments, AdminCommand, AdminRequest, KeyProblem, Moment, MomentCondition, ScenarioItem,
-    SettingValue, Settings, Target, format_exact_duration,
+    AdminArguments, AdminCommand, AdminRequest, KeyKind, KeyProblem, Moment, MomentCondition,
+    ScenarioItem, SettingValue, Settings, Target, format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimTime, pluralize};
 use crate::faults::swarm::{
@@ -21,18 +23,27 @@ use crate::faults::{
     list_schedulable_fault_kinds,
 };
 
+pub(super) struct DecodedFaults {
+    pub(super) faults: Vec<ScheduledFault>,
+    /// The keys of each fault.
+    pub(super) tables: Vec<Settings>,
+    pub(super) triggers: Vec<FaultTrigger>,
+    pub(super) swarm: Option<Swarm>,
+}
+
 impl Decoder<'_> {
     pub(super) fn decode_faults(
         &mut self,
         own: Option<&DecodedTable>,
         node_settings: &[NodeSettings],
-    ) -> (Vec<ScheduledFault>, Vec<FaultTrigger>, Option<Swarm>) {
+    ) -> DecodedFaults {
         let has_nodes = self.top.settings.has_key("nodes");
+        let edition = read_edition(self.root);
         let mut faults = Vec::new();
         let mut triggers = Vec::new();
         let mut tables = Vec::new();
         for (index, (header, table)) in self.list_section_tables(&SECTION).into_iter().enumerate() {
-            let Some((fault, decoded)) = self.decode_fault(header, table) else {
+            let Some((mut fault, decoded)) = self.decode_fault(header, table) else {
                 continue;
             };
 
@@ -49,7 +60,10 @@ impl Decoder<'_> {
             let mut settings = self.locate_settings(&decoded);
             settings.insert_setting("kind", SettingValue::Text(fault.action.kind().to_owned()));
             self.add_section_settings("[[faults]]", settings);
-            triggers.extend(FaultTrigger::of_fault(faults.len(), &decoded.settings));
+
+            let mut trigger = FaultTrigger::of_fault(faults.len(), &decoded.settings);
+            fit_fault_to_edition(edition, &decoded.settings, &mut fault, trigger.as_mut());
+            triggers.extend(trigger);
             tables.push(decoded);
             faults.push(fault);
         }
@@ -58,7 +72,16 @@ impl Decoder<'_> {
         if has_nodes && let Some(own) = own {
             self.report_ineffective_admin_commands(&faults, &tables, swarm.as_ref(), own);
         }
-        (faults, triggers, swarm)
+
+        DecodedFaults {
+            faults,
+            tables: tables
+                .iter()
+                .map(|table| self.locate_settings(table))
+                .collect(),
+            triggers,
+            swarm,
+        }
     }
 
     fn decode_fault(
@@ -411,10 +434,8 @@ impl Decoder<'_> {
 
     /// Call this function after `decode_faults`. `own` is the section of the protocol.
     pub(super) fn find_max_down(&self, own: Option<&DecodedTable>) -> Option<u32> {
-        let swarm = self.tables.iter().find(|table| table.header == "[swarm]");
-        let of_swarm = swarm.and_then(|table| table.settings.count("max_down"));
-        if let Some(nodes) = of_swarm {
-            return Some(nodes as u32);
+        if let Some(nodes) = self.private.max_down_of_swarm {
+            return Some(nodes);
         }
 
         let mut keys = self.protocol?.section.keys.iter();
@@ -428,11 +449,15 @@ impl Decoder<'_> {
         node_settings: &[NodeSettings],
     ) -> Option<Swarm> {
         let mut table = self.decode_section(&sections::SWARM, &[]);
+        self.search_version = table.settings.count(VERSION).unwrap_or(1);
+
         self.protect_client_timeout(&mut table);
         self.add_nonempty_section_settings("[swarm]", &table.settings);
 
         let protocol = self.protocol?;
         let settings = SwarmSettings::from_settings(&table.settings);
+        self.private.max_down_of_swarm = settings.max_down;
+
         let lacks_sizes = settings.min_nodes.is_some() && settings.list_cluster_sizes().is_empty();
         if table.is_valid && lacks_sizes {
             let message = match settings.max_nodes {
@@ -449,11 +474,7 @@ impl Decoder<'_> {
         }
 
         let selected = &settings.kinds;
-        let default = selected.as_ref().and_then(|_| Probability::new(0.5));
-        let chance = settings
-            .chance
-            .or(default)
-            .filter(|chance| !chance.is_zero())?;
+        let chance = find_chance_of_swarm(&table.settings)?;
 
         for kind in selected.iter().flatten() {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
@@ -488,7 +509,16 @@ impl Decoder<'_> {
                 .collect(),
         };
 
-        let chosen = own.and_then(|own| own.texts("moments"));
+        // Any protocol can have other keys with these names.
+        let read_names = |name: &str, has_kind: fn(KeyKind) -> bool| {
+            let mut keys = protocol.section.keys.iter();
+            let key = keys.find(|key| key.name == name && has_kind(key.kind))?;
+            own?.texts(key.name)
+        };
+        let random_commands = read_names("random_commands", |kind| {
+            kind == KeyKind::Names(ScenarioItem::Command)
+        });
+        let chosen = read_names("moments", |kind| matches!(kind, KeyKind::Moments(_)));
         let is_chosen = |name: &&str| {
             chosen
                 .as_ref()
@@ -505,7 +535,7 @@ impl Decoder<'_> {
             kinds,
             nodes: self.nodes,
             commands: protocol.admin_commands,
-            random_commands: own.and_then(|own| own.texts("random_commands")),
+            random_commands,
             stragglers: protocol.stragglers,
             message_kinds: protocol.message_kinds,
             variations: if settings.varies_protocol {
@@ -516,6 +546,18 @@ impl Decoder<'_> {
             settings,
         })
     }
+}
+
+/// Returns the probability of each kind of fault, or `None` if swarm testing is off. `table` is
+/// `[swarm]`.
+pub(super) fn find_chance_of_swarm(table: &Settings) -> Option<Probability> {
+    let default = table
+        .has_key("kinds")
+        .then(|| Probability::new(0.5))
+        .flatten();
+    let chance = table.probability("chance").or(default)?;
+
+    (!chance.is_zero()).then_some(chance)
 }
 
 /// Swarm testing may generate admin commands that have no effect, at random intervals or at

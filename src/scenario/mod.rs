@@ -16,10 +16,13 @@
 // 2. `syntax` parses and merges the files.
 // 3. `overrides` and `contestants` apply `--set` options and `[[contestant]]` tables.
 // 4. `document` decodes all sections.
-// 5. `warnings` finds the settings that cannot have an effect.
+// 5. `warnings` finds the settings that cannot have an effect, and `edition` those that depend on
+//    the edition.
 // 6. `variants` repeats the last two steps for each `[[variant]]` table and cluster size.
 // 7. `versions` repeats the last three steps for the earlier versions of the search.
+// 8. `of_seed` adds the draws of one seed.
 
+mod assignments;
 mod checks;
 mod contestant_bases;
 mod contestants;
@@ -27,20 +30,22 @@ mod csv;
 mod decode;
 mod diagnostics;
 mod document;
+mod edition;
 mod effects;
 mod expectations;
 mod faults;
 mod latency;
 mod node_settings;
+mod of_seed;
 mod overrides;
 pub(crate) mod pins;
 mod presets;
+mod private_part;
 mod profile_rules;
 mod program;
 mod protocol;
 mod reader;
 mod roles;
-mod schedule;
 mod section_effects;
 #[doc(hidden)]
 pub mod sections;
@@ -57,10 +62,9 @@ mod variants;
 mod versions;
 mod warnings;
 mod workload;
+mod written;
 
 use std::borrow::Cow;
-use std::fmt::Write as _;
-use std::hash::Hasher;
 use std::panic::Location;
 use std::sync::Arc;
 
@@ -75,6 +79,8 @@ pub(crate) use decode::{
 pub use diagnostics::{
     Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name,
 };
+pub use edition::NEWEST_EDITION;
+pub(crate) use edition::{CHANGES as EDITION_CHANGES, EditionChange, advise_on_edition};
 pub use effects::{EffectScope, Effects};
 pub(crate) use expectations::NO_VIOLATION;
 pub use expectations::{
@@ -83,6 +89,9 @@ pub use expectations::{
 pub use latency::{MAX_LATENCY, MAX_LATENCY_SHAPE};
 pub use node_settings::NodeSettings;
 pub use presets::{PRESETS, Preset};
+pub(crate) use private_part::{Declarations, NodeKind};
+#[doc(hidden)]
+pub use private_part::{PrivatePart, PrivatePart as Variants};
 pub use protocol::{
     LINEARIZABLE, LINEARIZABLE_WRITES, ProtocolSpec, RoundTripTime, SettingsValidator,
     ValidationContext,
@@ -90,13 +99,13 @@ pub use protocol::{
 pub use reader::{FileOpener, Opened, Reader, Source, read};
 pub use sections::{Limits, ScenarioSection, SectionRepetition, list_sections};
 pub use syntax::convert_toml_to_json;
-#[doc(hidden)]
-pub use variants::Variants;
 pub(crate) use workload::Workload;
+#[doc(hidden)]
+pub use written::SectionSettings;
 
+use crate::base::keys::Settings;
 use crate::base::keys::used_names::{NameUse, record_used_name};
-use crate::base::keys::{Section, SettingValue, Settings};
-use crate::base::{Digest, Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
+use crate::base::{Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Measure};
 use crate::clocks::ClockConfig;
 #[allow(deprecated)]
@@ -106,7 +115,6 @@ use crate::engine::Pins;
 use crate::faults::swarm::Swarm;
 use crate::faults::{Fault, FaultTrigger};
 use crate::network::NetworkConfig;
-use crate::network::topology::Topology;
 use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;
 
@@ -114,7 +122,8 @@ use crate::workload::WorkloadConfig;
 ///
 /// Most fields have the value of the key or section with the same name. To change a value, prefer
 /// [`Reader::set`]: an assignment to a field is not validated, and does not change the
-/// [fingerprint](Scenario::fingerprint).
+/// [fingerprint](Scenario::fingerprint). Like a key in the file, an assignment takes precedence over
+/// the variant and the random settings of a seed.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Scenario {
     /// The name in reports, from [`Source::name`].
@@ -155,7 +164,7 @@ pub struct Scenario {
     /// The time that a node takes to handle one event.
     pub service_time: SimDuration,
     /// The fault schedule, without the faults that swarm testing adds for a seed.
-    /// It omits each kind of fault that has no [`Action`](crate::faults::Action).
+    /// [`Scenario::clear_faults`] also removes the faults of variants.
     pub faults: Vec<Fault>,
     /// The conditions of the faults that occur at critical moments.
     pub triggers: Vec<FaultTrigger>,
@@ -164,9 +173,10 @@ pub struct Scenario {
     pub pins: Arc<Pins>,
     /// The settings of swarm testing, or `None` if all seeds have the same fault schedule.
     pub swarm: Option<Swarm>,
-    /// With variants, the other fields describe a run only after [`Scenario::select_variant`].
+    /// All settings without a field of their own, including the variants. With variants, the other
+    /// fields describe a run only after [`Scenario::select_variant`].
     #[doc(hidden)]
-    pub variants: Variants,
+    pub variants: PrivatePart,
     /// Random faults leave at most this number of nodes crashed or recovering at the same time. The
     /// value comes from `[swarm]`, or else from the protocol's
     /// [`Key::max_down`](crate::base::keys::Key::max_down).
@@ -198,31 +208,10 @@ pub struct Scenario {
     pub overrides: Vec<String>,
     /// The settings that cannot have an effect, each with the reason.
     pub warnings: Vec<LocatedError>,
-    /// The values of all sections, for reports and for the fingerprint.
+    /// A record of all sections, for reports and for the fingerprint. No run depends on it.
     #[doc(hidden)]
     pub tables: Vec<SectionSettings>,
 }
-
-#[doc(hidden)]
-#[derive(Clone, PartialEq, Debug)]
-pub struct SectionSettings {
-    /// Keys above the first section have an empty header.
-    pub header: String,
-    pub settings: Settings,
-}
-
-impl SectionSettings {
-    /// Omits `extends` and `preset`, because the tables already contain their settings.
-    pub fn list_merged_settings(&self) -> impl Iterator<Item = (&'static str, &SettingValue)> {
-        let is_top = self.header.is_empty();
-        self.settings
-            .iter()
-            .filter(move |(key, _)| !(is_top && ["extends", "preset"].contains(key)))
-    }
-}
-
-/// The fingerprint excludes the seed, and all keys that have no direct influence on a run.
-const NOT_IN_FINGERPRINT: [&str; 4] = ["description", "extends", "preset", "seed"];
 
 impl Scenario {
     /// Returns true if the scenario enables the planted bug `name`, such as `raft/amnesia`.
@@ -261,89 +250,6 @@ impl Scenario {
     /// Returns the seed of the scenario together with its forks.
     pub fn forked_seed(&self) -> ForkedSeed {
         ForkedSeed::new(self.seed, &self.forks)
-    }
-
-    /// Returns the values of a section that occurs once, for example for
-    /// [`CheckSettings::from_settings`].
-    #[doc(hidden)]
-    pub fn section_settings(&self, section: &Section) -> Settings {
-        let header = if section.name.is_empty() {
-            String::new()
-        } else {
-            format!("[{}]", section.name)
-        };
-        let table = self.tables.iter().find(|table| table.header == header);
-        table
-            .map(|table| table.settings.clone())
-            .unwrap_or_default()
-    }
-
-    /// Returns a hash of the settings. For a latency matrix, the hash includes the latencies, not
-    /// the text of the file.
-    pub fn fingerprint(&self) -> Digest {
-        self.hash_settings(self.network.topology.as_deref())
-    }
-
-    /// Returns each fingerprint that a stored run of this scenario can have, the current one first.
-    #[doc(hidden)]
-    pub fn list_fingerprints(&self) -> Vec<String> {
-        [
-            &self.list_fingerprints_of_sweeps()[..],
-            &self.variants.earlier_fingerprints,
-        ]
-        .concat()
-    }
-
-    /// Returns the current fingerprint and, if different, the fingerprint of early versions. Early
-    /// versions hashed the text of a latency matrix.
-    pub(crate) fn list_fingerprints_of_sweeps(&self) -> Vec<String> {
-        let mut fingerprints = vec![
-            self.fingerprint().to_string(),
-            self.hash_settings(None).to_string(),
-        ];
-        fingerprints.dedup();
-        fingerprints
-    }
-
-    fn hash_settings(&self, matrix: Option<&Topology>) -> Digest {
-        if let Some(of_variants) = self.variants.fingerprint {
-            return of_variants;
-        }
-
-        let mut digest = Digest::new();
-        let mut line = String::new();
-        for table in self
-            .tables
-            .iter()
-            .filter(|table| !table.header.contains("[expect]"))
-        {
-            digest.write(table.header.as_bytes());
-            for (key, value) in table.settings.iter() {
-                if table.header.is_empty() && NOT_IN_FINGERPRINT.contains(&key) {
-                    continue;
-                }
-
-                if let (SettingValue::File(_), "[topology]", Some(matrix)) =
-                    (value, &*table.header, matrix)
-                {
-                    for latency in matrix.list_latencies().iter() {
-                        digest.write_u64(latency.as_ns());
-                    }
-                    continue;
-                }
-
-                line.clear();
-                let _ = write!(line, "{key} = {value}");
-                digest.write(line.as_bytes());
-
-                // Files with the same name can have different contents.
-                if let Some(content) = value.file_digest() {
-                    digest.write_u64(content.value());
-                }
-            }
-        }
-
-        digest
     }
 
     /// Returns a duration that few round trips exceed.

@@ -7,9 +7,10 @@ use toml::de::DeValue;
 
 use super::decode::{DecodedTable, Decoder, Value};
 use super::diagnostics::quote_input;
-use super::{ProtocolSpec, Scenario};
+use super::{NodeKind, ProtocolSpec, Scenario};
 use crate::base::keys::{
-    KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, Settings, format_exact_duration,
+    Key, KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, Settings,
+    format_exact_duration,
 };
 use crate::base::{SimDuration, SimTime};
 use crate::check::Measure;
@@ -23,6 +24,18 @@ impl ProtocolSpec {
         keys.any(|key| key.kind == KeyKind::Program)
     }
 
+    pub(crate) fn node_kind(&self) -> NodeKind {
+        let declares = |key: &Key| self.section.keys.iter().any(|own| own.is(key));
+
+        if !self.runs_program() {
+            NodeKind::Model
+        } else if ServerConfig::KEYS.iter().all(declares) {
+            NodeKind::Servers
+        } else {
+            NodeKind::Program
+        }
+    }
+
     /// A node of Maelstrom chooses the names of its messages and critical moments.
     pub(crate) fn accepts_any_name(&self, of: ScenarioItem) -> bool {
         let is_own_name = matches!(of, ScenarioItem::Message | ScenarioItem::Moment);
@@ -33,14 +46,13 @@ impl ProtocolSpec {
 impl Scenario {
     /// Returns `None` unless the nodes are programs.
     pub(super) fn maelstrom(&self) -> Option<MaelstromConfig> {
-        let mut settings = self.protocol_settings.iter();
-        let has_program = settings.any(|(_, value)| matches!(value, SettingValue::Program(_)));
+        let has_program = self.private().node_kind != NodeKind::Model;
         has_program.then(|| MaelstromConfig::read(&self.protocol_settings))
     }
 
     /// With `[[node_settings]]`, a cluster can have several programs.
     pub(crate) fn list_programs(&self) -> Vec<Program> {
-        if self.maelstrom().is_none() || self.servers().is_some() {
+        if self.private().node_kind != NodeKind::Program {
             return Vec::new();
         }
 
@@ -51,18 +63,19 @@ impl Scenario {
 
     /// Returns `None` unless the nodes run real servers.
     pub(crate) fn servers(&self) -> Option<ServerConfig> {
-        ServerConfig::read(&self.protocol_settings)
+        let has_servers = self.private().node_kind == NodeKind::Servers;
+        has_servers.then(|| ServerConfig::from_settings(&self.protocol_settings))
     }
 
     /// Also lists the files of servers and of their clients.
     pub(crate) fn list_program_files(&self) -> Vec<ProgramFile> {
         let mut files = Vec::new();
         for settings in self.list_protocol_settings() {
-            files.extend(
-                ProgramFile::KEYS
-                    .iter()
-                    .filter_map(|key| settings.program(key)),
-            );
+            for (_, value) in settings.iter() {
+                if let SettingValue::Program(file) = value {
+                    files.push(file.clone());
+                }
+            }
         }
         files
     }

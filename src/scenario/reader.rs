@@ -13,7 +13,8 @@ use super::variants::{add_earlier_version, add_variants, take_variant_tables};
 use super::versions::{list_earlier_versions, return_to_version};
 use super::warnings::Warnings;
 use super::{
-    Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, overrides, presets, sections,
+    Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, edition, overrides, presets,
+    sections,
 };
 
 /// The content of a scenario file. The reader does not access the file system.
@@ -47,6 +48,8 @@ pub struct Reader<'a> {
     /// The number of the last overrides that come from the option `--vary`.
     varied: usize,
     pub(super) open: FileOpener<'a>,
+    /// Takes the path and the text of a base file.
+    is_shipped: fn(&str, &str) -> bool,
 }
 
 /// Reads a scenario that refers to no other file, and selects one of `protocols`.
@@ -66,6 +69,7 @@ impl<'a> Reader<'a> {
             overrides: &[],
             varied: 0,
             open: &|_, _| Err("no other file can be opened here".to_owned()),
+            is_shipped: |_, _| false,
         }
     }
 
@@ -82,6 +86,12 @@ impl<'a> Reader<'a> {
     /// Lets scenarios refer to other files, such as a base file in `extends`.
     pub fn opener(self, open: FileOpener<'a>) -> Self {
         Reader { open, ..self }
+    }
+
+    /// A shipped scenario does not pass on its edition. It can take a newer one in any release, and
+    /// the files that extend it must keep their runs.
+    pub(crate) fn with_shipped_scenarios(self, is_shipped: fn(&str, &str) -> bool) -> Self {
+        Reader { is_shipped, ..self }
     }
 
     /// Reads a single scenario. For a file with `[[contestant]]` tables, use [`Reader::read_all`].
@@ -157,7 +167,13 @@ impl<'a> Reader<'a> {
         // precedence.
         let mut merge_files = |indices: Range<usize>| {
             let texts = files[indices].iter().rev().filter(|file| file.is_text);
-            let tables = texts.map(|file| syntax.parse(file, self.protocols));
+            let tables = texts.map(|file| {
+                let mut table = syntax.parse(file, self.protocols);
+                if file.extended_by.is_some() && (self.is_shipped)(&file.path, &file.text) {
+                    table.remove(edition::KEY);
+                }
+                table
+            });
             tables.reduce(merge_tables).unwrap_or_default()
         };
         let chains = &sources.chains_of_contestants;
@@ -243,10 +259,11 @@ impl<'a> Reader<'a> {
         }
 
         let is_valid = decoder.problems.is_empty() && decoder.missing.is_empty();
-        let warnings = match &scenario {
-            Some(scenario) if is_valid => decoder.find_warnings(scenario),
-            _ => Warnings::default(),
-        };
+        let mut warnings = Warnings::default();
+        if let Some(scenario) = scenario.as_mut().filter(|_| is_valid) {
+            warnings = decoder.find_warnings(scenario);
+            decoder.record_changes_of_editions(scenario);
+        }
 
         Decoded {
             scenario,

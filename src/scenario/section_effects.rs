@@ -1,10 +1,9 @@
 //! Declares when the keys of the sections that all protocols share have an effect.
 
-use super::{Effects, LivenessSettings, ProtocolSpec, sections};
+use super::{Effects, ProtocolSpec};
 use crate::base::Probability;
 use crate::base::keys::{Key, KeyKind, ScenarioItem};
-use crate::network::topology::SECTION as TOPOLOGY;
-use crate::workload::SECTION as CLIENTS;
+use crate::workload::Ask;
 
 pub(super) fn declare_effects_of_sections(effects: &mut Effects<'_>, protocol: &ProtocolSpec) {
     declare_effects_of_clients(effects);
@@ -51,6 +50,12 @@ fn declare_effects_of_clients(effects: &mut Effects<'_>) {
     );
     effects.require(clients.keys > 1, "there is only one key", ["clients.skew"]);
 
+    effects.require(
+        clients.reads_back,
+        "it needs `read_back`",
+        ["clients.partial_read_back"],
+    );
+
     let stops_in_time = clients.until.is_none_or(|until| until < scenario.duration);
     let too_late = "the run ends before the clients stop: set `until` below `duration`";
     effects.require(stops_in_time, too_late, ["clients.read_back"]);
@@ -67,10 +72,7 @@ fn declare_effects_of_clients(effects: &mut Effects<'_>) {
         ["clients.calm_share"],
     );
 
-    let asks_nearest = scenario
-        .section_settings(&CLIENTS)
-        .text("ask")
-        .is_some_and(|ask| ask == "nearest");
+    let asks_nearest = matches!(clients.ask, Ask::Nearest(_));
     let no_places = "no node is nearer than another: set `clients` in `[topology]`";
     effects.require(
         !asks_nearest || has_client_places(effects),
@@ -80,15 +82,11 @@ fn declare_effects_of_clients(effects: &mut Effects<'_>) {
 }
 
 fn has_client_places(effects: &Effects<'_>) -> bool {
-    effects
-        .scenario()
-        .section_settings(&TOPOLOGY)
-        .has_key("clients")
+    effects.scenario().private().has_client_places
 }
 
 fn stops_at_recovery(effects: &Effects<'_>) -> bool {
-    LivenessSettings::from_settings(&effects.scenario().section_settings(&sections::LIVENESS))
-        .stops_at_recovery
+    effects.scenario().private().stops_at_recovery == Some(true)
 }
 
 fn declare_effects_of_network(effects: &mut Effects<'_>) {
@@ -210,9 +208,7 @@ fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) 
     effects.require(has_swarm, is_off, keys);
 
     let scenario = effects.scenario();
-    let has_fixed_size = scenario
-        .section_settings(&sections::TOP)
-        .is_set_by_scenario("nodes");
+    let has_fixed_size = scenario.private().has_fixed_size;
     effects.require(
         scenario.role_keys.is_empty(),
         "the roles of the protocol determine the number of nodes: use `[[variant]]`",
@@ -252,9 +248,9 @@ fn declare_effects_of_max_down(effects: &mut Effects<'_>, protocol: &ProtocolSpe
     effects.require(may_go_down, stays_up, ["swarm.max_down"]);
 
     if protocol.section.keys.iter().any(Key::is_max_down) {
-        let swarm = effects.scenario().section_settings(&sections::SWARM);
+        let of_swarm = effects.scenario().private().max_down_of_swarm;
         let is_replaced = "`swarm.max_down` replaces it";
-        effects.require(!swarm.has_key("max_down"), is_replaced, ["max_down"]);
+        effects.require(of_swarm.is_none(), is_replaced, ["max_down"]);
         effects.require(may_go_down, stays_up, ["max_down"]);
     }
 }

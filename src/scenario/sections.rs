@@ -1,11 +1,11 @@
 //! The sections of a scenario file. Modules such as `network` declare further sections.
 
-use super::ProtocolSpec;
 pub use super::checks::{CHECK, LIVENESS};
 pub use super::expectations::{EXPECT, VERDICTS};
 pub use super::node_settings::NODE_SETTINGS;
 use super::pins::PIN_SECTIONS;
 use super::presets::NAMES;
+use super::{NEWEST_EDITION, ProtocolSpec};
 use crate::base::SimDuration;
 use crate::base::keys::{KeyKind, ScenarioItem, Section, keys, settings};
 pub use crate::faults::swarm::SECTION as SWARM;
@@ -22,6 +22,10 @@ pub const TOP: Section = Section {
     doc: "The keys at the top of the file set the protocol, cluster size, duration and seed of a \
           run.",
     keys: keys! {
+        /// Selects all defaults at once. New scenarios have the newest edition. A file without the
+        /// key has the edition of its base file, unless that is a shipped scenario, and otherwise
+        /// edition 1.
+        edition = 1, KeyKind::count(1..=NEWEST_EDITION as u64, "");
         /// One or two sentences that describe what the scenario shows.
         description = None, KeyKind::Text;
         /// Path of the base scenario, relative to the folder of this file, or the name of a shipped
@@ -137,7 +141,8 @@ pub const CONTESTANT: Section = Section {
 };
 
 /// Keys and sections that all variants share, so that one sweep can report on all of them.
-pub(crate) const SHARED_BY_VARIANTS: [&str; 10] = [
+pub(crate) const SHARED_BY_VARIANTS: [&str; 11] = [
+    "edition",
     "description",
     "extends",
     "preset",
@@ -157,7 +162,7 @@ pub(crate) const VARIANT: Section = Section {
     doc: "Each seed runs one of the `[[variant]]` tables, so that one sweep covers several modes or \
           layouts of a system. A variant contains only its differences from the rest of the file, \
           such as `nodes` or the table `[variant.raft]`. Its lists replace those of the file. All \
-          variants share `protocol`, `preset`, `bugs`, `seed` and `[expect]`.",
+          variants share `edition`, `protocol`, `preset`, `bugs`, `seed` and `[expect]`.",
     keys: keys! {
         /// Name of the variant in the report of a run.
         name = None, KeyKind::Text;

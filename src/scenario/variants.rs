@@ -10,6 +10,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
+use super::assignments::KeepAssignments;
 use super::decode::describe_value;
 use super::diagnostics::quote_input;
 use super::reader::Decoded;
@@ -26,14 +27,15 @@ const KEY: &str = sections::VARIANT.name;
 const MAX_VARIANTS: usize = 100;
 
 /// The scenarios from which each seed selects one.
-#[doc(hidden)]
 #[derive(Clone, PartialEq, Default, Debug)]
-pub struct Variants {
+pub(super) struct VariantSet {
     /// Each entry is one variant in all its sizes. The list is empty if all seeds run the same
     /// cluster. The variants of the newest version come first.
     all: Arc<[Variant]>,
     /// The index of the variant and of the size whose settings the scenario has.
     selected: Option<(usize, usize)>,
+    /// The scenario as it was read, before a seed selects a variant.
+    base: Option<Arc<Scenario>>,
     /// The hash of all variants. Each run reports it, so it is calculated only once.
     pub(super) fingerprint: Option<Digest>,
     /// The fingerprints that the file had with its earlier versions.
@@ -59,8 +61,9 @@ pub(super) struct VariantTable<'a> {
     settings: DeTable<'a>,
 }
 
-impl Variants {
-    fn new(all: Vec<Variant>) -> Self {
+impl VariantSet {
+    /// `base` has no variants.
+    fn new(base: &Scenario, all: Vec<Variant>) -> Self {
         let mut digest = Digest::new();
         for variant in &all {
             digest.hash_u64(variant.weight);
@@ -69,26 +72,21 @@ impl Variants {
             }
         }
 
-        Variants {
+        VariantSet {
             all: all.into(),
             selected: None,
+            base: Some(Arc::new(base.clone())),
             fingerprint: Some(digest),
             earlier_fingerprints: Arc::default(),
         }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.all.is_empty()
-    }
-
-    /// Returns the name of the selected `[[variant]]`.
-    pub(crate) fn selected_name(&self) -> Option<&str> {
-        self.all[self.selected?.0].name.as_deref()
-    }
-
-    /// Lists all variants in all sizes.
-    pub(crate) fn list_scenarios(&self) -> impl Iterator<Item = &Scenario> {
-        self.all.iter().flat_map(|variant| &variant.sizes)
+    /// Returns the scenario with these variants as it was before any assignment to its fields.
+    fn find_unchanged(&self) -> Option<&Scenario> {
+        match self.selected {
+            Some((variant, size)) => Some(&self.all[variant].sizes[size]),
+            None => self.base.as_deref(),
+        }
     }
 
     /// Returns the version of plain seeds, and the newest version.
@@ -135,7 +133,55 @@ fn choose_by_weight(weights: &[u64], draws: &mut impl Draw) -> usize {
 impl Scenario {
     /// Returns true if each seed has its own settings or faults.
     pub(crate) fn varies_by_seed(&self) -> bool {
-        self.swarm.is_some() || !self.variants.is_empty()
+        self.swarm.is_some() || self.has_variants()
+    }
+
+    pub(crate) fn has_variants(&self) -> bool {
+        !self.private().variants.all.is_empty()
+    }
+
+    /// Returns the name of the selected `[[variant]]`.
+    pub(crate) fn name_of_variant(&self) -> Option<&str> {
+        let variants = &self.private().variants;
+        variants.all[variants.selected?.0].name.as_deref()
+    }
+
+    /// Lists all variants in all sizes.
+    pub(crate) fn list_variants(&self) -> impl Iterator<Item = &Scenario> {
+        let all = self.private().variants.all.iter();
+        all.flat_map(|variant| &variant.sizes)
+    }
+
+    /// Lists the variants that new seeds select, in all sizes.
+    pub(super) fn list_newest_variants(&self) -> impl Iterator<Item = &Scenario> {
+        let all = &self.private().variants.all;
+        let newest = all
+            .iter()
+            .filter(|variant| variant.version == all[0].version);
+        newest.flat_map(|variant| &variant.sizes)
+    }
+
+    /// The scenario keeps the settings of the selected variant.
+    pub(crate) fn remove_variants(&mut self) {
+        self.private_mut().variants = VariantSet::default();
+    }
+
+    pub(super) fn edit_variants(&mut self, edit: impl Fn(&mut Scenario)) {
+        let old = &self.private().variants;
+        let Some(mut base) = old.base.as_deref().cloned() else {
+            return;
+        };
+
+        let mut all = old.all.to_vec();
+        for scenario in all.iter_mut().flat_map(|variant| &mut variant.sizes) {
+            edit(scenario);
+        }
+        edit(&mut base);
+
+        self.private_mut().variants = VariantSet {
+            selected: old.selected,
+            ..VariantSet::new(&base, all)
+        };
     }
 
     /// Returns the scenario with the `[[variant]]` and the cluster size that `seed` selects.
@@ -149,35 +195,27 @@ impl Scenario {
         seed: Seed,
         version: Option<u64>,
     ) -> Cow<'_, Scenario> {
-        let Some((plain, newest)) = self.variants.find_versions() else {
+        let variants = &self.private().variants;
+        let (Some((plain, newest)), Some(unchanged)) =
+            (variants.find_versions(), variants.find_unchanged())
+        else {
             return Cow::Borrowed(self);
         };
 
         let version = version.unwrap_or(plain).clamp(plain, newest);
-        let (variant, size) = self.variants.choose(seed, version);
+        let (variant, size) = variants.choose(seed, version);
         let selected = Some((variant, size));
-        if self.variants.selected == selected {
+        if variants.selected == selected {
             return Cow::Borrowed(self);
         }
 
-        // The caller may have changed the fields that no variant can set.
-        Cow::Owned(Scenario {
-            name: self.name.clone(),
-            seed: self.seed,
-            forks: self.forks.clone(),
-            records_states: self.records_states,
-            records_injections: self.records_injections,
-            bugs: self.bugs.clone(),
-            expect: self.expect.clone(),
-            sometimes: self.sometimes.clone(),
-            overrides: self.overrides.clone(),
-            warnings: self.warnings.clone(),
-            variants: Variants {
-                selected,
-                ..self.variants.clone()
-            },
-            ..self.variants.all[variant].sizes[size].clone()
-        })
+        let mut scenario = variants.all[variant].sizes[size].clone();
+        scenario.keep_assignments(self, unchanged);
+        scenario.private_mut().variants = VariantSet {
+            selected,
+            ..variants.clone()
+        };
+        Cow::Owned(scenario)
     }
 }
 
@@ -208,10 +246,8 @@ pub(super) fn take_variant_tables<'a>(
         };
         if table.versions.is_empty() {
             reject(format!("expected an `until` of at least {since}"));
-        } else if since > 1 && read_key(root, VERSION).is_none() {
-            reject(format!(
-                "expected `swarm.version = {since}` for this `since`"
-            ));
+        } else if since > 1 && read_key(root, VERSION).is_none() && read_version(root) < since {
+            reject(format!("expected `edition = {since}` for this `since`"));
         }
 
         // A report names the variant of its seed.
@@ -298,19 +334,18 @@ pub(super) fn add_earlier_version(mut decoded: Decoded, earlier: Decoded, versio
     }
 
     if let (Some(new), Some(old)) = (&mut decoded.scenario, &earlier.scenario) {
-        new.variants = Variants {
-            all: [list_variants(new, version + 1), list_variants(old, version)]
-                .into_iter()
-                .flatten()
-                .collect(),
+        let all = [list_variants(new, version + 1), list_variants(old, version)].concat();
+        let known = &new.private().variants;
+        let earlier_fingerprints =
+            [&known.earlier_fingerprints[..], &old.list_fingerprints()].concat();
+        let base = known.base.clone().unwrap_or_else(|| Arc::new(new.clone()));
+
+        new.private_mut().variants = VariantSet {
+            all: all.into(),
             selected: None,
+            base: Some(base),
             fingerprint: Some(new.fingerprint()),
-            earlier_fingerprints: [
-                &new.variants.earlier_fingerprints[..],
-                &old.list_fingerprints(),
-            ]
-            .concat()
-            .into(),
+            earlier_fingerprints: earlier_fingerprints.into(),
         };
     }
     decoded
@@ -318,8 +353,8 @@ pub(super) fn add_earlier_version(mut decoded: Decoded, earlier: Decoded, versio
 
 /// A scenario without variants is its own only variant, of `version`.
 fn list_variants(scenario: &Scenario, version: u64) -> Vec<Variant> {
-    if !scenario.variants.is_empty() {
-        return scenario.variants.all.to_vec();
+    if scenario.has_variants() {
+        return scenario.private().variants.all.to_vec();
     }
 
     vec![Variant {
@@ -394,7 +429,7 @@ pub(super) fn add_variants<'a>(
     }
 
     if let Some(scenario) = &mut base.scenario {
-        scenario.variants = Variants::new(all);
+        scenario.private_mut().variants = VariantSet::new(scenario, all);
     }
     base
 }

@@ -8,6 +8,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::decode::{DecodedTable, Decoder, integer_to_u64};
+use super::edition::{self, read_edition};
 use super::variants::set_count;
 use super::{ProtocolSpec, Scenario, sections};
 use crate::base::keys::SettingValue;
@@ -20,7 +21,7 @@ impl Scenario {
     /// Returns the version that the seeds of a sweep name, or `None` if a plain seed has the newest
     /// version of this scenario. See [`ForkedSeed::with_version`].
     pub fn version_of_new_seeds(&self) -> Option<u64> {
-        let (plain, newest) = self.variants.find_versions()?;
+        let (plain, newest) = self.private().variants.find_versions()?;
         (plain < newest).then_some(newest)
     }
 
@@ -31,7 +32,10 @@ impl Scenario {
             .as_ref()
             .map(|swarm| (swarm.settings.version, swarm.settings.version));
 
-        match (seed.version(), self.variants.find_versions().or(own)) {
+        match (
+            seed.version(),
+            self.private().variants.find_versions().or(own),
+        ) {
             (Some(named), Some((plain, newest))) if !(plain..=newest).contains(&named) => {
                 Err(format!(
                     "the seed {seed} is of version {named} of the search, but the scenario has version \
@@ -50,8 +54,9 @@ pub(super) fn read_key(root: &DeTable<'_>, key: &str) -> Option<u64> {
         .filter(|version| (1..=NEWEST_SEARCH).contains(version))
 }
 
+/// Each edition has the version with its own number.
 pub(super) fn read_version(root: &DeTable<'_>) -> u64 {
-    read_key(root, VERSION).unwrap_or(1)
+    read_key(root, VERSION).unwrap_or(read_edition(root).into())
 }
 
 pub(super) fn list_earlier_versions(root: &DeTable<'_>) -> std::ops::Range<u64> {
@@ -59,8 +64,12 @@ pub(super) fn list_earlier_versions(root: &DeTable<'_>) -> std::ops::Range<u64> 
     read_key(root, PLAIN_SEEDS).unwrap_or(newest)..newest
 }
 
-/// Returns the file as it was with `version`, so that it has the same fingerprint.
+/// Returns the file as it was with `version`, so that it has the same fingerprint and runs.
 pub(super) fn return_to_version(mut root: DeTable<'_>, version: u64) -> DeTable<'_> {
+    if u64::from(read_edition(&root)) > version {
+        set_count(&mut root, edition::KEY, version as u32);
+    }
+
     if let Some(DeValue::Table(swarm)) = root.get_mut(sections::SWARM.name).map(Spanned::get_mut) {
         swarm.remove(VERSION);
         swarm.remove(PLAIN_SEEDS);
@@ -75,7 +84,7 @@ pub(super) fn return_to_version(mut root: DeTable<'_>, version: u64) -> DeTable<
 impl Decoder<'_> {
     /// The keys enter the table, so that a shrunk scenario keeps them without its `[swarm]`.
     pub(super) fn add_checks_of_version(&self, check: &mut DecodedTable) {
-        if read_version(self.root) < 2 || self.protocol.is_some_and(ProtocolSpec::runs_program) {
+        if self.search_version < 2 || self.protocol.is_some_and(ProtocolSpec::runs_program) {
             return;
         }
 
@@ -94,7 +103,7 @@ impl Decoder<'_> {
             .and_then(|table| table.get_ref().get("timeout"));
         let is_written = timeout.is_some_and(|value| !self.is_in_preset(value.span().start));
 
-        if is_written && read_version(self.root) > 1 && !swarm.settings.has_key("timeouts") {
+        if is_written && self.search_version > 1 && !swarm.settings.has_key("timeouts") {
             swarm
                 .settings
                 .set_default_value("timeouts", SettingValue::Bool(false));

@@ -113,6 +113,7 @@ impl<'p> Decoder<'p> {
         let effects = Some(EffectScope {
             scenario,
             table: None,
+            has_idle_nodes: None,
         });
         let context = ValidationContext {
             effects,
@@ -153,7 +154,11 @@ impl<'p> Decoder<'p> {
             return Vec::new();
         };
 
-        let effects = Some(EffectScope { scenario, table });
+        let effects = Some(EffectScope {
+            scenario,
+            table,
+            has_idle_nodes: None,
+        });
         let context = ValidationContext {
             nodes: Some(scenario.nodes),
             effects,
@@ -213,7 +218,7 @@ impl<'p> Decoder<'p> {
 
         let header = entry.header();
         let decoded = scenario
-            .tables
+            .list_written_tables()
             .iter()
             .filter(|table| table.header == header);
         let tables = self.find_tables(&entry.section).into_iter().zip(decoded);
@@ -511,7 +516,7 @@ fn list_nodes_crashed_at(
 
 /// Lists the settings of the protocol's section, and these settings with each value of each
 /// variation.
-fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
+pub(super) fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
     let common = &scenario.protocol_settings;
     let mut all = vec![common.clone()];
 

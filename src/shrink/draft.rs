@@ -28,7 +28,7 @@ impl Draft {
         let mut draft = Draft { tables: Vec::new() };
         draft.section_mut(TOP);
 
-        for table in &scenario.tables {
+        for table in scenario.list_written_tables() {
             let header = &table.header;
             if header.contains("[expect]") || header == "[compare]" {
                 continue;
@@ -50,6 +50,11 @@ impl Draft {
         top.remove_setting("seed");
 
         draft
+    }
+
+    pub(super) fn find_section(&self, header: &str) -> Option<&Settings> {
+        let table = self.tables.iter().find(|table| table.header == header)?;
+        Some(&table.settings)
     }
 
     /// Returns the last table with this header, and adds the table if it is missing.
@@ -140,8 +145,9 @@ impl Draft {
     }
 
     pub(super) fn to_toml(&self) -> String {
-        const FIRST_KEYS: [&str; 11] = [
+        const FIRST_KEYS: [&str; 12] = [
             "description",
+            "edition",
             "protocol",
             "verdict",
             "kind",

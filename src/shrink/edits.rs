@@ -9,6 +9,7 @@ use crate::base::{
     ClientId, Draw, Latency, NodeId, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
 };
 use crate::scenario::{Scenario, SectionSettings};
+use crate::workload::Mix;
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Edit {
@@ -473,20 +474,25 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
         return Vec::new();
     }
 
-    let clients = case.scenario.section_settings(&crate::workload::SECTION);
+    let clients = &case.scenario.clients;
     let mut edits = Vec::new();
     let mut add_edit = |key, value| {
         let header = "[clients]";
         edits.push(Edit::Setting { header, key, value });
     };
 
-    let keys: &[&str] = if case.scenario.workload().has_fixed_clients {
-        &["count"]
-    } else {
-        &["count", "keys", "reads", "writes", "cas"]
-    };
-    for &key in keys {
-        for count in list_smaller_counts(clients.count(key).unwrap_or(0)) {
+    let mut counts = vec![("count", clients.clients)];
+    if !case.scenario.workload().has_fixed_clients {
+        let Mix { reads, writes, cas } = clients.mix;
+        counts.extend([
+            ("keys", clients.keys),
+            ("reads", reads),
+            ("writes", writes),
+            ("cas", cas),
+        ]);
+    }
+    for (key, current) in counts {
+        for count in list_smaller_counts(current.into()) {
             add_edit(key, SettingValue::Count(count));
         }
     }
@@ -497,7 +503,11 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
         return edits;
     }
 
-    if let Some(rate) = clients.float("rate") {
+    if let Some(rate) = case
+        .draft
+        .find_section("[clients]")
+        .and_then(|table| table.float("rate"))
+    {
         for divisor in [100.0, 10.0, 2.0] {
             add_edit("rate", SettingValue::Float(rate / divisor));
         }
@@ -505,9 +515,7 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
 
     // Clients that think longer, or stop earlier, start fewer operations.
     let ended = case.ended.since(SimTime::ZERO);
-    let think = clients
-        .latency("think")
-        .map_or(SimDuration::ZERO, |think| think.median());
+    let think = clients.think.median();
     for factor in [32, 8, 3, 2] {
         let mean = round_up(think.max(SimDuration::from_ms(1)) * factor, 1);
         if mean < ended {
@@ -520,7 +528,7 @@ fn list_workload_edits(case: &Case) -> Vec<Edit> {
         }
     }
 
-    let until = clients.duration("until").unwrap_or(ended).min(ended);
+    let until = clients.until.unwrap_or(ended).min(ended);
     for share in [1, 8, 16, 24] {
         let earlier = SimDuration::from_ns(until.as_ns() / 32 * share);
         add_edit("until", SettingValue::Duration(round_up(earlier, 2)));

@@ -137,7 +137,7 @@ pub(super) fn identify_fault(fault: &Settings) -> String {
 fn create_fault_tables(template: &Settings, fault: &InjectedFault) -> Vec<Settings> {
     let mut table = template.clone();
     for key in [
-        "every", "when", "until", "max_down", "for", "between", "random", "shape",
+        "every", "when", "until", "max_down", "for", "between", "random", "shape", "may_miss",
     ] {
         table.remove_setting(key);
     }

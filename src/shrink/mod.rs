@@ -461,9 +461,9 @@ fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
 
 /// If the failure needs a certain order of messages, a few `delay` faults may produce this order.
 fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -> Option<Case> {
-    let network = best.scenario.section_settings(&crate::network::SECTION);
-    let is_constant = matches!(network.latency("latency")?, Latency::Constant(_));
-    if is_constant && !network.is_set_by_scenario("reorder") {
+    let is_constant = matches!(best.scenario.network.links.latency, Latency::Constant(_));
+    let network = best.draft.find_section("[network]");
+    if is_constant && !network.is_some_and(|network| network.has_key("reorder")) {
         return None;
     }
 

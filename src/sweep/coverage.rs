@@ -6,7 +6,7 @@ use crate::base::ForkedSeed;
 use crate::check::Verdict;
 use crate::engine::Counters;
 use crate::faults::swarm::list_random_fault_kinds;
-use crate::faults::{FaultKind, is_clock_fault, is_disk_fault, list_schedulable_fault_kinds};
+use crate::faults::{is_clock_fault, is_disk_fault, list_schedulable_fault_kinds};
 use crate::report::RequiredEventResult;
 use crate::scenario::{RequiredEvent, Scenario};
 
@@ -22,14 +22,13 @@ impl FaultCoverage {
 
     /// A scenario can schedule faults, set their probabilities, or use swarm testing.
     pub fn list_injected_faults(scenario: &Scenario) -> Vec<FaultCoverage> {
-        if scenario.variants.is_empty() {
+        if !scenario.has_variants() {
             return Self::list_faults_of_variant(scenario);
         }
 
         let mut all = Vec::new();
         for fault in scenario
-            .variants
-            .list_scenarios()
+            .list_variants()
             .flat_map(Self::list_faults_of_variant)
         {
             if !all.contains(&fault) {
@@ -60,7 +59,7 @@ impl FaultCoverage {
 
         let random_kinds = list_random_fault_kinds();
         for kind in &random_kinds {
-            if has_nonzero_fault_probability(kind, scenario) {
+            if scenario.has_random_fault(kind) {
                 add(kind.name, kind.probability.map(|key| key.counter));
             }
         }
@@ -76,28 +75,6 @@ impl FaultCoverage {
 
         all
     }
-}
-
-fn has_nonzero_fault_probability(kind: &FaultKind, scenario: &Scenario) -> bool {
-    let Some(key) = kind.probability else {
-        return false;
-    };
-
-    let headers = [
-        format!("[{}]", key.section),
-        format!("[[{}.link]]", key.section),
-    ];
-    let mut tables = scenario
-        .tables
-        .iter()
-        .filter(|table| headers.contains(&table.header));
-
-    tables.any(|table| {
-        table
-            .settings
-            .probability(kind.name)
-            .is_some_and(|chance| !chance.is_zero())
-    })
 }
 
 /// The reason why a kind of fault cannot affect a protocol. More seeds would not change that, so

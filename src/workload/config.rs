@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::OpenLoop;
 use crate::balancing::{BalancingPolicy, BalancingSettings};
-use crate::base::keys::{KeyKind, KeyProblem, Section, SettingType, Settings, settings};
+use crate::base::keys::{Key, KeyKind, KeyProblem, Section, SettingType, Settings, keys, settings};
 use crate::base::{Latency, NodeId, Probability, SimDuration};
 use crate::concat_slices;
 use crate::network::topology::Topology;
@@ -21,8 +21,15 @@ pub const SECTION: Section = Section {
         CalmWorkload::KEYS,
         ProbeSettings::KEYS,
         ClientBalancing::KEYS,
-        NodeChoice::KEYS
+        NodeChoice::KEYS,
+        PARTIAL_READ_BACK
     ],
+};
+
+const PARTIAL_READ_BACK: &[Key] = keys! {
+    /// If true, the final reads of `read_back` need not reach all keys, so no run warns about that.
+    /// The key changes no run.
+    partial_read_back = None, KeyKind::Bool;
 };
 
 const INSTANT: KeyKind = KeyKind::Duration {
@@ -129,9 +136,8 @@ settings! {
     pub(crate) struct NodeChoice {
         /// If true, the clients of built-in protocols never ask a node that cannot serve them: a
         /// supervisor, an acceptor that is no proposer, or a spare node that no admin command can
-        /// add. Otherwise, clients try these nodes too, and wait after each refusal. The default is
-        /// false.
-        pub(crate) serving_nodes_only: Option<bool> = None, KeyKind::Bool;
+        /// add. Otherwise, clients try these nodes too, and wait after each refusal.
+        pub(crate) serving_nodes_only: bool = const { false };
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;
 }

@@ -136,7 +136,7 @@ fn later_variant_needs_a_version() {
     folder.write("a.toml", format!("{DEEP}[[variant]]\nsince = 2"));
 
     let error = folder.atropos("run a.toml").with(2).err;
-    assert!(error.contains("`swarm.version = 2`"), "{error}");
+    assert!(error.contains("`edition = 2`"), "{error}");
 }
 
 #[test]

@@ -110,21 +110,13 @@ fn clients_can_avoid_nodes_that_never_serve() {
     );
 
     for folder in [open_case("outages-without-a-fault"), create_folder(&spares)] {
-        assert_contains(
-            &run(&folder, "-q").0.err,
-            "set `clients.serving_nodes_only = true`",
-        );
+        assert_contains(&run(&folder, "-q").0.err, "outages: set `edition = 2`");
 
-        let (ended, results) = run(&folder, "--set clients.serving_nodes_only=true");
+        let (ended, results) = run(&folder, "--set edition=2");
         assert_eq!(ended.err, "");
         assert_eq!(results["outages"]["client"]["longest_ms"], 0.0);
         assert!(results["latency_ms"]["max"].as_f64().unwrap() < 100.0);
     }
-
-    let starter = Folder::new("cases")
-        .atropos("new primary-secondary -o -")
-        .with(0);
-    assert_contains(&starter.out, "\nserving_nodes_only = true\n");
 }
 
 #[test]
@@ -168,6 +160,25 @@ fn each_case_gets_its_warning() {
             warning,
         );
     }
+}
+
+#[test]
+fn expected_warnings_can_be_turned_off() {
+    let text = "protocol = 'raft'\nduration = '1s'\nclients = { keys = 500, until = '900ms', read_back = true }\n\
+        faults = [{ kind = 'restart', target = 0, at = '10ms' }]";
+    let folder = create_folder(text);
+    let (loud, expected) = run(&folder, "-q");
+    assert_eq!(loud.err.lines().count(), 2, "{}", loud.err);
+
+    folder.write(
+        "a.toml",
+        text.replace("true }", "true, partial_read_back = true }")
+            .replace("'10ms'", "'10ms', may_miss = true"),
+    );
+    let (silent, found) = run(&folder, "-q");
+    assert_eq!(silent.err, "");
+    assert_eq!(found["digest"], expected["digest"]);
+    assert_eq!(found["settings"], expected["settings"]);
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod compare_measures;
 mod compare_summary;
 mod compare_vary;
 mod csv_formulas;
+mod editions;
 mod embedded_scenarios;
 mod figures;
 mod guided;

@@ -51,7 +51,7 @@ fn missing_files_and_anchors_are_detected() {
     }
 }
 
-fn collect_pages(folder: &Path, pages: &mut Vec<PathBuf>) {
+pub(crate) fn collect_pages(folder: &Path, pages: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
 

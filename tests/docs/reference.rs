@@ -130,7 +130,15 @@ fn pages_describe_every_name_and_are_in_the_index() {
     for spec in registry::specs() {
         let page = &pages[&format!("scenario/{}.md", spec.name)];
         for key in spec.section.keys {
-            assert!(page.contains(key.doc), "{}.{}", spec.name, key.name);
+            let older = &pages["scenario/older-names.md"];
+            let is_older = older.contains(&format!("`{}.{}`", spec.name, key.name));
+            assert_eq!(
+                page.contains(key.doc),
+                !is_older,
+                "{}.{}",
+                spec.name,
+                key.name
+            );
         }
         for bug in spec.bugs {
             assert!(page.contains(bug.doc), "{}", bug.name);
@@ -379,6 +387,8 @@ fn restart_example_restarts_a_crashed_node() {
 #[test]
 fn full_scenario_is_valid_with_and_without_comments() {
     let reference = reference();
+    let older = &reference.format_scenario_pages()["scenario/older-names.md"];
+
     for protocol in &registry::specs() {
         let starter = reference.format_scenario_with_all_keys(protocol);
         let scenario = read(protocol, &starter);
@@ -389,10 +399,8 @@ fn full_scenario_is_valid_with_and_without_comments() {
 
         let uncommented = uncommented(&starter);
         let whole = read(protocol, &uncommented);
-        let without_public_action = ["kill", "shutdown"].len();
         assert!(
-            whole.faults.len() + without_public_action
-                >= list_schedulable_fault_kinds().count() - 1,
+            whole.faults.len() >= list_schedulable_fault_kinds().count() - 1,
             "{uncommented}"
         );
 
@@ -403,8 +411,11 @@ fn full_scenario_is_valid_with_and_without_comments() {
                         .starts_with(&format!("{} = ", key.name))
                 });
                 // A scenario without contestants cannot refer to them.
-                let is_optional = ["at", "when", "until", "contestants"].contains(&key.name);
-                assert!(line || is_optional, "{} is missing", key.name);
+                let is_optional =
+                    ["at", "when", "until", "may_miss", "contestants"].contains(&key.name);
+                let is_older =
+                    older.contains(&format!("id=\"{}.{}\"", entry.section.name, key.name));
+                assert!(line != is_older || is_optional, "{}", key.name);
             }
         }
     }

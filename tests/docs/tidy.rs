@@ -382,6 +382,36 @@ fn simulator_does_no_io() {
     }
 }
 
+/// A run uses typed settings. The written tables only become text.
+#[test]
+fn written_tables_are_read_only_for_text() {
+    const READERS: [&str; 5] = [
+        "scenario/written.rs",
+        "scenario/warnings.rs",
+        "run/swarm.rs",
+        "report/summary.rs",
+        "shrink/draft.rs",
+    ];
+    const READS: [&str; 3] = [
+        "scenario.tables",
+        ".section_settings(",
+        ".list_written_tables(",
+    ];
+
+    for (path, text) in sources("src") {
+        if READERS.iter().any(|reader| path.ends_with(reader))
+            || path.to_str().unwrap().contains("tests")
+        {
+            continue;
+        }
+
+        for (line, code) in code(&text) {
+            let reads = READS.iter().any(|read| code.contains(read));
+            assert!(!reads, "{}:{line}: use `Scenario::private`", path.display());
+        }
+    }
+}
+
 /// Other folders get protocols from the registry.
 #[test]
 fn protocol_names_appear_only_in_their_folders() {

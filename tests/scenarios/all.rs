@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use atropos::base::{Seed, SimDuration};
 use atropos::check::Verdict;
 use atropos::registry;
+use atropos::report::RunResults;
 use atropos::run::Outcome;
 use atropos::scenario::Scenario;
 
@@ -107,6 +108,9 @@ fn every_scenario_has_its_verdict_and_pinned_digest() {
         if must_pass(name) {
             assert_passes(name, &outcome);
         }
+
+        let warnings = RunResults::new(scenario, &outcome, &[]).warnings;
+        assert!(warnings.is_empty(), "{name}: {warnings:?}");
 
         format!("{name}\t{}\n", outcome.digest)
     });

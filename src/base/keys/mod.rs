@@ -117,15 +117,24 @@ impl Key {
         self.name == "max_down" && self.kind == KeyKind::Quota
     }
 
-    /// True for `servers.files`, whose table has paths instead of keys. `KeyKind` cannot grow.
-    pub(crate) fn is_table_of_files(&self) -> bool {
-        self.name == "files" && self.kind == KeyKind::ProtocolSettings
+    /// The key with which protocols with elections let a scenario choose their first leader.
+    pub(crate) const FIRST_LEADER: Key = Key::new(
+        "first_leader",
+        KeyKind::Target,
+        "Node that the first election prefers: an id, or a place such as \"region:eu-west-1\", which \
+         stands for its first node. The node leads unless a fault or a timeout interferes. By default, \
+         the election decides.",
+    );
+
+    /// True if both are the same declaration. Any protocol can have a key of the same name.
+    pub(crate) fn is(&self, other: &Key) -> bool {
+        self.name == other.name && self.kind == other.kind && self.doc == other.doc
     }
 
     /// Returns the valid values of a key that takes only some values of its kind.
     pub(crate) fn describe_narrower_range(&self) -> Option<&'static str> {
-        let is_first_leader = self.name == "first_leader" && self.kind == KeyKind::Target;
-        is_first_leader.then_some("one node id, or a place such as \"region:eu-west-1\"")
+        self.is(&Key::FIRST_LEADER)
+            .then_some("one node id, or a place such as \"region:eu-west-1\"")
     }
 }
 

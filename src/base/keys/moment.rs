@@ -31,7 +31,7 @@ impl Moment {
     /// Every protocol has this moment.
     pub const ROLE_CHANGED: Moment = Moment {
         name: "role-changed",
-        doc: "The moment `new-role`, but a node reports it only until its first crash, so that stored seeds keep their runs.",
+        doc: "An older name of `new-role`. In edition 1, a node reports it only until its first crash.",
     };
 
     /// Every protocol has this moment.

@@ -1,26 +1,20 @@
-//! Carries the declarations of a protocol from the registry into a run, and the used names back.
+//! Carries the function of a protocol from the registry into a run, and the used names back.
 //!
-//! The context is in a thread-local variable, because the protocol's own function stands between
-//! the registry and the simulation. Its public signature has no place for a context, and neither do
-//! those of [`Settings`](super::Settings) and of `Scenario::has_bug`.
+//! The context is in a thread-local variable, because [`Settings`](super::Settings) and
+//! `Scenario::has_bug` record names, and their public signatures have no place for a context.
 
 use std::any::Any;
 use std::cell::RefCell;
 
 use super::used_names::UsedName;
-use super::{AdminCommand, CheckSpec};
 
-/// A simulation that no registry has started has the default context, which declares nothing.
+/// A simulation that no registry has started has the default context.
 #[derive(Default)]
 pub(crate) struct RunContext {
-    /// Each of these checks that no monitor reports is `unknown`.
-    pub(crate) checks: &'static [CheckSpec],
-    /// The parser of the simulation must accept these commands.
-    pub(crate) admin_commands: &'static [AdminCommand],
     /// Has each pair of a use and a name once. `None` if the run records no names.
     pub(crate) used_names: Option<Vec<UsedName>>,
     /// Lets the run start its twin without faults. `run/health/twin.rs` has the type.
-    pub(crate) twin: Option<Box<dyn Any>>,
+    pub(crate) runner: Option<Box<dyn Any>>,
 }
 
 thread_local! {

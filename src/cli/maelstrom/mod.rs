@@ -43,7 +43,7 @@ impl MaelstromArguments {
 
 pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandContext) -> Result<()> {
     let MaelstromCommand::Test(flags) = &args.command;
-    let (file, runner) = open_program(flags)?;
+    check_program(flags)?;
     let seeds = select_seeds(flags)?;
 
     for warning in flags.list_warnings() {
@@ -53,7 +53,7 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
     let path = choose_scenario_path(flags);
     let folder = path.parent().unwrap_or(Path::new(""));
     let program = scenario_file::make_path_relative(folder, Path::new(&flags.bin));
-    let text = scenario_text::format_scenario(flags, &program.to_string_lossy(), &file, runner);
+    let text = scenario_text::format_scenario(flags, &program.to_string_lossy());
 
     let set = &flags.options.set;
     let scenario = scenario_file::load_scenario_from_text(session.protocols, &path, &text, set)?;
@@ -83,7 +83,7 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
 }
 
 /// The reader would find the same errors, but would show them in a file that the user has not seen.
-fn open_program(flags: &TestFlags) -> Result<(ProgramFile, RunnerKind)> {
+fn check_program(flags: &TestFlags) -> Result<()> {
     let name = &flags.bin;
     if Path::new(name).is_dir() {
         return Err(format!("`{name}` is a folder; expected a program such as `node.py`").into());
@@ -92,12 +92,11 @@ fn open_program(flags: &TestFlags) -> Result<(ProgramFile, RunnerKind)> {
     let opened = scenario_file::open_referenced_file(name, "")
         .map_err(|why| format!("cannot read the program `{name}`: {why}"))?;
 
-    let file = ProgramFile::new(name, name, &opened.text);
-    let runner = match flags.runner {
-        Some(runner) => runner,
-        None => RunnerKind::detect(&file, flags.interpreter.as_deref())?,
-    };
-    Ok((file, runner))
+    if flags.runner.is_none() {
+        let file = ProgramFile::new(name, name, &opened.text);
+        RunnerKind::detect(&file, flags.interpreter.as_deref())?;
+    }
+    Ok(())
 }
 
 fn select_seeds(flags: &TestFlags) -> Result<Option<SeedRange>> {

@@ -3,9 +3,9 @@
 use std::fmt::{Display, Write as _};
 
 use super::flags::{LatencyDistribution, Nemesis, TestFlags};
-use crate::base::keys::{ProgramFile, SettingValue, Settings, quote_for_toml};
+use crate::base::keys::{SettingValue, Settings, quote_for_toml};
 use crate::base::{Latency, SimDuration};
-use crate::guest::{RunnerKind, asks_for_unbuffered_python};
+use crate::scenario::NEWEST_EDITION;
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
 pub(super) const HEADING: &str = "# `atropos maelstrom test` wrote this file, and may replace it. \
@@ -16,13 +16,6 @@ const CLIENT_TIMEOUT: SimDuration = SimDuration::from_secs(5);
 const MIN_REGISTER_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 const NEMESIS_INTERVAL: SimDuration = SimDuration::from_secs(10);
 const KEY_COUNT: u32 = 10;
-/// In Maelstrom, even a message without latency takes some real time. Otherwise two nodes that
-/// answer each other would stop the simulated clock.
-const SERVICE_TIME: SimDuration = SimDuration::from_us(100);
-/// Real processes start some milliseconds apart.
-const START_SPREAD: SimDuration = SimDuration::from_ms(20);
-/// Each seed costs a start of the interpreter, from which the nodes are forked.
-const HASH_SEEDS: u32 = 8;
 
 struct ScenarioText(String);
 
@@ -45,14 +38,10 @@ impl ScenarioText {
 }
 
 /// `program` is the path of the program from the folder of the scenario.
-pub(super) fn format_scenario(
-    flags: &TestFlags,
-    program: &str,
-    file: &ProgramFile,
-    runner: RunnerKind,
-) -> String {
+pub(super) fn format_scenario(flags: &TestFlags, program: &str) -> String {
     let mut text = ScenarioText(HEADING.to_owned());
 
+    text.set("edition", NEWEST_EDITION);
     text.set_text("protocol", "program");
     text.set("nodes", flags.count_nodes());
     text.set_time("duration", calculate_duration(flags));
@@ -61,7 +50,6 @@ pub(super) fn format_scenario(
     }
 
     write_program(flags, program, &mut text);
-    write_traits_of_processes(file, runner, &mut text);
     write_clients(flags, &mut text);
     write_network(flags, &mut text);
     write_faults(flags, &mut text);
@@ -140,31 +128,6 @@ fn write_program(flags: &TestFlags, program: &str, text: &mut ScenarioText) {
     }
 }
 
-/// The defaults of these keys keep the runs of older scenarios, but differ from real processes.
-fn write_traits_of_processes(file: &ProgramFile, runner: RunnerKind, text: &mut ScenarioText) {
-    text.set_time("start_spread", START_SPREAD);
-    text.set("await_setup", true);
-    text.set("strict_responses", true);
-    if runner != RunnerKind::Native {
-        text.set("steady_clock", true);
-    }
-    if runner != RunnerKind::LockStep {
-        text.set_time("join_input", SERVICE_TIME);
-    }
-    if runner.has_short_pauses() {
-        text.set("poll_backoff", true);
-    }
-
-    match runner {
-        RunnerKind::Python => {
-            text.set("hash_seeds", HASH_SEEDS);
-            text.set("buffered_stdout", !asks_for_unbuffered_python(file));
-        }
-        RunnerKind::Wasm => text.set("temporary_files", true),
-        RunnerKind::Node | RunnerKind::LockStep | RunnerKind::Native => {}
-    }
-}
-
 fn write_clients(flags: &TestFlags, text: &mut ScenarioText) {
     text.table("[clients]");
     text.set("count", flags.count_clients());
@@ -181,8 +144,6 @@ fn write_clients(flags: &TestFlags, text: &mut ScenarioText) {
 
 /// Only the messages between nodes, and those of services, have a latency.
 fn write_network(flags: &TestFlags, text: &mut ScenarioText) {
-    text.table("[node]");
-    text.set_time("service_time", SERVICE_TIME);
     text.table("[network]");
     text.set_time("latency", SimDuration::ZERO);
 

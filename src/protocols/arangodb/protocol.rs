@@ -99,6 +99,10 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_reads([Bug::DeposedLeaderServesReads]);
+    effects.declare_serving_nodes(
+        count_serving_nodes(config, effects.scenario()),
+        config.coordinators,
+    );
 
     declare_effects_of_roles(config, effects);
     declare_effects_of_followers(config, effects);
@@ -332,13 +336,16 @@ fn count_long_outages(outcome: &Outcome) -> u64 {
     outages.len() as u64
 }
 
-fn create_clients(config: &Config, scenario: &Scenario) -> Vec<DocumentClient> {
-    let serving = if scenario.may_send(&["scale-coordinators"]) {
+fn count_serving_nodes(config: &Config, scenario: &Scenario) -> u32 {
+    if scenario.may_send(&["scale-coordinators"]) {
         config.coordinators
     } else {
         config.active_coordinators
-    };
+    }
+}
 
+fn create_clients(config: &Config, scenario: &Scenario) -> Vec<DocumentClient> {
+    let serving = count_serving_nodes(config, scenario);
     let workloads = run::create_clients_of_serving_nodes(
         scenario,
         DocumentService,

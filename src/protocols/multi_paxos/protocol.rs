@@ -85,6 +85,10 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
 fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
     effects.apply_to_cluster([first_leader::KEY.name]);
+    effects.declare_serving_nodes(
+        count_serving_nodes(config, effects.scenario()),
+        config.nodes,
+    );
 
     effects.require_reads([Bug::ReadsUnconfirmed]);
 
@@ -135,6 +139,15 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
     effects.require_crash([Bug::ForgetsGrantedLease]);
 }
 
+fn count_serving_nodes(config: &MultiPaxosConfig, scenario: &Scenario) -> u32 {
+    let adds_spares = scenario.may_send(&["add", "replace", "members"]);
+    if adds_spares {
+        scenario.nodes
+    } else {
+        config.members
+    }
+}
+
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let read_config = |settings: &Settings| {
         MultiPaxosConfig::from_settings(settings, scenario.nodes, &scenario.bugs)
@@ -166,12 +179,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         config.nodes
     };
 
-    let adds_spares = scenario.may_send(&["add", "replace", "members"]);
-    let serving = if adds_spares {
-        scenario.nodes
-    } else {
-        config.members
-    };
+    let serving = count_serving_nodes(&config, scenario);
     let clients = run::create_clients_of_serving_nodes(scenario, service, serving, scenario.nodes);
 
     Simulation::<MultiPaxos, _, _>::new(config)

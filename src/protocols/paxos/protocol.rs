@@ -56,6 +56,8 @@ fn declare_effects(config: &PaxosConfig, effects: &mut Effects<'_>) {
     effects.require(false, "clients of Paxos only propose values", mix);
     effects.require_choice_of_node(false, "a client of Paxos stays with one proposer");
 
+    effects.declare_serving_nodes(config.proposers, config.nodes);
+
     let measures_outages = effects.scenario().measures.contains(&Measure::Outage);
     effects.require(
         measures_outages,

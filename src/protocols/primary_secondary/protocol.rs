@@ -88,6 +88,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
 fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     effects.require_reads([Bug::ReadsUnfenced, Bug::ReadsDuringHandover]);
+    effects.declare_serving_nodes(config.replicas, effects.scenario().nodes);
 
     let has_in_sync_set = config.form == ReplicationMode::InSync;
     let in_sync_bugs = [

@@ -82,6 +82,10 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
 fn declare_effects(config: &RaftConfig, server: &ServerSettings, effects: &mut Effects<'_>) {
     effects.apply_to_cluster(ServerSettings::KEYS.iter().map(|key| key.name));
+    effects.declare_serving_nodes(
+        count_serving_nodes(config, effects.scenario()),
+        config.nodes,
+    );
 
     let has_leases = config.reads == ReadMode::Lease;
     let lease_bugs = [
@@ -208,6 +212,15 @@ fn declare_effects(config: &RaftConfig, server: &ServerSettings, effects: &mut E
     effects.require_fault(&["fail_sync", "full_disk"], [Bug::IgnoresFailedSync]);
 }
 
+fn count_serving_nodes(config: &RaftConfig, scenario: &Scenario) -> u32 {
+    let adds_spares = scenario.may_send(&["add", "add-learner", "replace", "members"]);
+    if adds_spares {
+        scenario.nodes
+    } else {
+        config.voters
+    }
+}
+
 fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let read_config =
         |settings: &Settings| RaftConfig::from_settings(settings, scenario.nodes, &scenario.bugs);
@@ -230,12 +243,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         estimate_election_time(10, scenario.nodes, timeouts, latency, vote)
     });
 
-    let adds_spares = scenario.may_send(&["add", "add-learner", "replace", "members"]);
-    let serving = if adds_spares {
-        scenario.nodes
-    } else {
-        config.voters
-    };
+    let serving = count_serving_nodes(&config, scenario);
     let mut clients =
         run::create_clients_of_serving_nodes(scenario, service, serving, scenario.nodes);
     if server.single_endpoint {

@@ -61,7 +61,7 @@ settings! {
         /// Release of the servers and of the Java client that the model follows in detail: a server
         /// that exits refuses connections, a client pauses 100 ms longer between two servers, and
         /// each failed attempt to connect ends its waiting calls. The key also sets the defaults of
-        /// the next three keys. By default, the model follows no release.
+        /// the next three keys.
         pub release: Option<Release> = None;
         /// If true, a client gives up its session after 4/3 of `session_timeout` without a
         /// response, as clients do since release 3.9.3. Older clients wait until a server reports

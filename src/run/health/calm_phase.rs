@@ -1,7 +1,6 @@
 //! Executes the events of the calm phase, and samples the counters of the cluster.
 
 use crate::base::{NodeId, SimDuration, SimTime};
-use crate::clocks::{self, TimerSettings};
 use crate::faults::FaultAction;
 use crate::history::{Event, Kind};
 use crate::monitor::ELECTIONS;
@@ -245,10 +244,7 @@ impl<'a> CalmPhase<'a> {
 
     pub(super) fn has_long_delays(&self) -> bool {
         let network = &self.scenario.network;
-        let clock = self.scenario.section_settings(&clocks::SECTION);
-        let jitter = TimerSettings::from_settings(&clock)
-            .jitter
-            .unwrap_or(SimDuration::ZERO);
+        let jitter = self.scenario.private().timer_jitter;
 
         self.scenario.estimate_slow_round_trip().max(jitter) > MAX_HARMLESS_ROUND_TRIP
             || network.links.bandwidth.is_some()

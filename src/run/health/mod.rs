@@ -26,8 +26,8 @@ mod twin;
 
 pub(super) use calm_phase::CalmPhase;
 pub(super) use overload::excuse_overload;
+pub(super) use twin::Baseline;
 pub(crate) use twin::allow_twins;
-pub(super) use twin::{Baseline, find_length_of_twin};
 
 use calm_phase::{Interruption, Sample, Window};
 use twin::Twin;

@@ -6,11 +6,11 @@ use std::any::Any;
 use std::sync::Arc;
 
 use super::calm_phase::{CalmPhase, Window};
-use crate::base::keys::{RunContext, SettingValue, Settings};
+use crate::base::keys::{RunContext, Settings};
 use crate::base::{Seed, SimDuration};
 use crate::engine::MeasuredJournal;
 use crate::run::{ProtocolRunner, catch_panic};
-use crate::scenario::{Liveness, Scenario, SectionSettings};
+use crate::scenario::{CheckSettings, Declarations, Liveness, Scenario};
 use crate::workload::OpenLoop;
 
 const MIN_LOAD_TEST: SimDuration = SimDuration::from_secs(4);
@@ -18,29 +18,9 @@ const MAX_LOAD_TEST: SimDuration = SimDuration::from_secs(1_000);
 /// With few arrivals, one operation on its way would look like an overload.
 const ARRIVALS_OF_LOAD_TEST: u64 = 200;
 
-/// The content of [`RunContext::twin`].
-#[derive(Clone, Copy)]
-enum TwinContext {
-    Original(ProtocolRunner),
-    Twin { length: SimDuration },
-}
-
-impl TwinContext {
-    fn current() -> Option<Self> {
-        RunContext::with_current(|context| context.twin.as_ref()?.downcast_ref().copied())
-    }
-}
-
+/// Returns the content of [`RunContext::runner`].
 pub(crate) fn allow_twins(run: ProtocolRunner) -> Box<dyn Any> {
-    Box::new(TwinContext::Original(run))
-}
-
-/// Returns `None` unless the current run is a twin.
-pub(in crate::run) fn find_length_of_twin() -> Option<SimDuration> {
-    match TwinContext::current()? {
-        TwinContext::Twin { length } => Some(length),
-        TwinContext::Original(_) => None,
-    }
+    Box::new(run)
 }
 
 /// The figures of a twin, from its first response on.
@@ -78,7 +58,7 @@ impl<'a> Twin<'a> {
     pub(super) fn measure(&mut self, length: SimDuration) -> Result<&Baseline, String> {
         let known = self.longest.take().filter(|(known, _)| *known >= length);
         let longest =
-            known.unwrap_or_else(|| (length, self.run(&remove_faults(self.original), length)));
+            known.unwrap_or_else(|| (length, self.run(remove_faults(self.original), length)));
 
         self.longest
             .insert(longest)
@@ -100,19 +80,19 @@ impl<'a> Twin<'a> {
         scenario.clients.open = open;
 
         let length = MIN_LOAD_TEST.max(interval * ARRIVALS_OF_LOAD_TEST);
-        Some(self.run(&scenario, length).ok()?.unanswered_percent)
+        Some(self.run(scenario, length).ok()?.unanswered_percent)
     }
 
-    fn run(&mut self, scenario: &Scenario, length: SimDuration) -> Result<Baseline, String> {
-        let Some(TwinContext::Original(run)) = TwinContext::current() else {
+    fn run(&mut self, mut scenario: Scenario, length: SimDuration) -> Result<Baseline, String> {
+        let runner: Option<ProtocolRunner> =
+            RunContext::with_current(|context| context.runner.as_ref()?.downcast_ref().copied());
+        let Some(run) = runner else {
             return Err("a comparison with a run without faults needs `Registry::run`".to_owned());
         };
 
-        let mut context = RunContext {
-            twin: Some(Box::new(TwinContext::Twin { length })),
-            ..RunContext::default()
-        };
-        let outcome = context.enter(|| catch_panic(|| run(scenario, self.seed, &mut ())));
+        scenario.private_mut().twin_length = Some(length);
+        let outcome =
+            RunContext::default().enter(|| catch_panic(|| run(&scenario, self.seed, &mut ())));
         let baseline = outcome
             .ok()
             .and_then(|mut outcome| outcome.private_mut().baseline.take());
@@ -127,8 +107,6 @@ impl<'a> Twin<'a> {
 fn remove_faults(original: &Scenario) -> Scenario {
     let mut twin = Scenario {
         duration: SimDuration::from_ns(1),
-        faults: Vec::new(),
-        triggers: Vec::new(),
         forks: Vec::new(),
         pins: Arc::default(),
         liveness: Liveness::default(),
@@ -137,14 +115,12 @@ fn remove_faults(original: &Scenario) -> Scenario {
         ..original.clone()
     };
 
-    let mut settings = Settings::default();
-    settings.insert_setting("health", SettingValue::Bool(true));
-    twin.tables
-        .retain(|table| !["[[faults]]", "[check]"].contains(&table.header.as_str()));
-    twin.tables.push(SectionSettings {
-        header: "[check]".to_owned(),
-        settings,
-    });
+    twin.clear_faults();
+
+    let private = twin.private_mut();
+    private.declared = Declarations::default();
+    private.check = CheckSettings::from_settings(&Settings::default());
+    private.check.checks_health = true;
     twin
 }
 

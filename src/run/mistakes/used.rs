@@ -10,7 +10,7 @@ use crate::process::DEFAULT_MESSAGE_KIND;
 use crate::run::allow_twins;
 use crate::run::panics::resume_panic_with_mistakes;
 use crate::run::{CheckResult, Outcome, Protocol, catch_panic};
-use crate::scenario::list_valid_names;
+use crate::scenario::{Scenario, list_valid_names};
 
 /// The name of the check that fails to decide if a protocol with strict declarations has a mistake.
 const DECLARATIONS: &str = "declarations";
@@ -22,10 +22,8 @@ pub(crate) fn run_and_find_mistakes(
     run: impl FnOnce() -> Outcome,
 ) -> Outcome {
     let mut context = RunContext {
-        checks: protocol.spec.checks,
-        admin_commands: protocol.spec.admin_commands,
         used_names: Some(Vec::new()),
-        twin: Some(allow_twins(protocol.run)),
+        runner: Some(allow_twins(protocol.run)),
     };
     let result = context.enter(|| catch_unwind(AssertUnwindSafe(run)));
     let used = context.used_names.unwrap_or_default();
@@ -50,8 +48,8 @@ pub(crate) fn run_and_find_mistakes(
 }
 
 /// All arguments of an admin command are optional, so the parser must accept its name alone.
-pub(in crate::run) fn check_admin_parser(accepts: &dyn Fn(&str) -> bool) {
-    for command in RunContext::with_current(|context| context.admin_commands) {
+pub(in crate::run) fn check_admin_parser(scenario: &Scenario, accepts: &dyn Fn(&str) -> bool) {
+    for command in scenario.private().declared.admin_commands {
         // A parser can panic at a missing argument. That must not end a run without the command.
         if catch_panic(|| accepts(command.name)) != Ok(true) {
             record_used_name(NameUse::RejectedCommand, command.name, None);

@@ -1,7 +1,9 @@
 //! Tests of CSV files that contain latencies.
 
+use std::hash::Hasher;
+
 use super::*;
-use crate::base::LatencySamples;
+use crate::base::{Digest, LatencySamples};
 
 const SCENARIO: &str = "protocol = \"raft\"\n[network]\nlatency = { empirical = \"rtt.csv\" }\n";
 

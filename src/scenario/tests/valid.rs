@@ -311,23 +311,3 @@ fn buffer_needs_a_limited_bandwidth() {
         );
     }
 }
-
-#[test]
-fn faults_without_a_public_action_keep_their_positions() {
-    let mut text = String::from("protocol = 'raft'\nnodes = 3\nduration = '10s'\n");
-    for (second, kind) in (1..).zip(["pause", "crash", "pause", "crash"]) {
-        text +=
-            &format!("[[faults]]\nkind = '{kind}'\nat = '{second}s'\ntarget = 0\nfor = '5ms'\n");
-    }
-    let mut scenario = read_scenario_from_text(&text).unwrap();
-    let whole = scenario.list_faults();
-
-    scenario
-        .faults
-        .retain(|fault| fault.action.kind() != "pause");
-    assert_eq!(scenario.list_faults_with_tables_of(&["pause"]), whole);
-
-    scenario.faults.clear();
-    let pauses = [whole[0].clone(), whole[2].clone()];
-    assert_eq!(scenario.list_faults_with_tables_of(&["pause"]), pauses);
-}

@@ -81,14 +81,14 @@ settings! {
         /// If true, the first seed and each failing seed run twice, and a difference gives the exit
         /// code 4.
         pub(crate) verify_determinism: bool = true;
-        /// Each process starts after a random time up to this one. With the default 0, all nodes read
+        /// Each process starts after a random time up to this one. With 0, all nodes read
         /// the same time at their start, which real processes do not.
         pub(crate) start_spread: SimDuration = const { SimDuration::ZERO }, UP_TO_A_SECOND;
         /// If true, clients begin when all nodes have answered `init` and `topology`, as in
         /// Maelstrom. Otherwise each request waits only for its own node.
         pub(crate) await_setup: bool = const { false };
         /// A message that a node gets within this time after its last turn reaches stdin together
-        /// with all messages that wait behind it, as in a pipe. With the default 0, each message has
+        /// with all messages that wait behind it, as in a pipe. With 0, each message has
         /// its own turn.
         pub(crate) join_input: SimDuration = const { SimDuration::ZERO }, UP_TO_A_SECOND;
         /// If true, the `msg_id` of a response must be an integer or absent, and `topology_ok` has

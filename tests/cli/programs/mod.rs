@@ -4,6 +4,7 @@
 #![cfg(unix)]
 
 mod commands;
+mod editions;
 mod erasures;
 mod failures;
 mod limits;
