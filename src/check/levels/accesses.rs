@@ -319,14 +319,19 @@ impl<'o> RegisterAccessesBuilder<'o> {
 
         let first = self.describe_writer(first);
         let second = self.describe_writer(second);
+        let writers = if first == second {
+            format!("two operations of {first}")
+        } else {
+            format!("both {first} and {second}")
+        };
         let key = operation
             .key
             .as_ref()
             .map_or(String::new(), |key| format!(" of key {key}"));
 
         Err(format!(
-            "the value {value}{key} is read, and both {first} and {second} wrote it: the weaker \
-             levels need values that are written once"
+            "the value {value}{key} is read, and {writers} wrote it: the weaker levels need \
+             values that are written once"
         ))
     }
 
