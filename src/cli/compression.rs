@@ -1,10 +1,11 @@
 //! Reads gzipped files, and names the other kinds of compressed file.
 
-use std::io::{self, Cursor, ErrorKind, Read};
+use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 
-use flate2::read::MultiGzDecoder;
+use flate2::bufread::GzDecoder;
 
 const GZIP_SIGNATURE: &[u8] = b"\x1f\x8b";
+const BUFFER_BYTES: usize = 32 << 10;
 
 /// A kind of file that atropos cannot read.
 struct Packing {
@@ -68,33 +69,81 @@ pub(super) fn reject_packed_file(start: &[u8]) -> io::Result<()> {
     }
 }
 
-/// The content of all members of a gzipped file.
-pub(super) struct GzipReader<R>(MultiGzDecoder<io::Chain<Cursor<Vec<u8>>, R>>);
+/// The content of all members of a gzipped file. Zeros may follow the last member, as for `gzip`.
+pub(super) struct GzipReader<R> {
+    /// `None` after the last member.
+    member: Option<GzDecoder<PackedBytes<R>>>,
+    /// Each later read fails too, because a parser that reads ahead may drop the first error.
+    damage: Option<String>,
+}
+
+type PackedBytes<R> = BufReader<io::Chain<Cursor<Vec<u8>>, R>>;
 
 impl<R: Read> GzipReader<R> {
     /// The file consists of `start` and `rest`.
     pub(super) fn new(start: Vec<u8>, rest: R) -> Self {
-        GzipReader(MultiGzDecoder::new(Cursor::new(start).chain(rest)))
+        let source = BufReader::with_capacity(BUFFER_BYTES, Cursor::new(start).chain(rest));
+        GzipReader {
+            member: Some(GzDecoder::new(source)),
+            damage: None,
+        }
     }
 
     /// Returns the name that the file had before its compression, if its header has one.
     pub(super) fn find_original_name(&self) -> Option<String> {
-        let name = self.0.header()?.filename()?;
+        let name = self.member.as_ref()?.header()?.filename()?;
         Some(String::from_utf8_lossy(name).into_owned())
+    }
+
+    fn read_members(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while let Some(member) = &mut self.member {
+            let length = member.read(buffer)?;
+            if length > 0 || buffer.is_empty() {
+                return Ok(length);
+            }
+
+            let has_next = has_further_member(member.get_mut())?;
+            let ended = self.member.take().filter(|_| has_next);
+            self.member = ended.map(|ended| GzDecoder::new(ended.into_inner()));
+        }
+
+        Ok(0)
     }
 }
 
 impl<R: Read> Read for GzipReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.0.read(buffer).map_err(|error| {
-            let problem = match error.kind() {
-                ErrorKind::UnexpectedEof => "the gzip data is truncated".to_owned(),
-                ErrorKind::InvalidInput => format!("the gzip data is damaged ({error})"),
-                _ => return error,
-            };
+        let problem = match self.damage.take() {
+            Some(problem) => problem,
+            None => match self.read_members(buffer) {
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => "truncated".to_owned(),
+                Err(error) if error.kind() == ErrorKind::InvalidInput => {
+                    format!("damaged ({error})")
+                }
+                other => return other,
+            },
+        };
 
-            let message = format!("{problem}: copy or compress the file again");
-            io::Error::new(ErrorKind::InvalidData, message)
-        })
+        let message = format!("the gzip data is {problem}: copy or compress the file again");
+        self.damage = Some(problem);
+        Err(io::Error::new(ErrorKind::InvalidData, message))
     }
+}
+
+/// Fails unless a member or only zeros follow. Other bytes may be events in a damaged member.
+fn has_further_member(source: &mut impl BufRead) -> io::Result<bool> {
+    let next = source.fill_buf()?;
+    let start = &next[..next.len().min(GZIP_SIGNATURE.len())];
+    if !start.is_empty() && GZIP_SIGNATURE.starts_with(start) {
+        return Ok(true);
+    }
+
+    for byte in source.bytes() {
+        if byte? != 0 {
+            let problem = "other bytes follow its end";
+            return Err(io::Error::new(ErrorKind::InvalidInput, problem));
+        }
+    }
+
+    Ok(false)
 }

@@ -133,6 +133,58 @@ fn truncated_or_damaged_gzip_has_no_verdict() {
 }
 
 #[test]
+fn damage_in_any_block_is_no_syntax_error() {
+    let history = create_large_history();
+    let whole = compress_with(GzBuilder::new(), Compression::none(), history.as_bytes());
+    let folder = Folder::new("history-file");
+
+    for tenth in [1, 5, 9] {
+        let mut changed = whole.clone();
+        let mut rest = changed[whole.len() * tenth / 10..].iter_mut();
+        *rest.find(|byte| **byte == b'{').unwrap() = b'!';
+        folder.write("a.gz", changed);
+
+        for command in ["check a.gz", "export a.gz --to edn"] {
+            let err = folder.atropos(command).with(2).err;
+            assert!(err.contains("the gzip data is damaged"), "{err}");
+        }
+    }
+}
+
+#[test]
+fn only_zeros_may_follow_gzip_data() {
+    let whole = compress(read_file("tests/histories/register.jsonl").as_bytes());
+    let check_with = |end: &[u8]| check("a.gz", &[&whole, end].concat(), "");
+
+    for zeros in [1, 100_000] {
+        let out = check_with(&vec![0; zeros]).with(0).out;
+        assert!(out.contains("No violation in 6 operations"), "{out}");
+    }
+
+    for end in [&b"junk"[..], b"\0\0\0x"] {
+        let err = check_with(end).with(2).err;
+        assert!(err.contains("other bytes follow its end"), "{err}");
+    }
+}
+
+#[test]
+fn process_that_writes_a_value_twice_is_named_once() {
+    let operation = |f| {
+        ["invoke", "ok"]
+            .map(|kind| format!(r#"{{"process":1,"type":"{kind}","f":"{f}","value":3}}"#))
+    };
+    let history = ["write", "write", "read"]
+        .map(operation)
+        .concat()
+        .join("\n");
+
+    let err = check("a.jsonl", history.as_bytes(), "--durability")
+        .with(2)
+        .err;
+    assert!(err.contains("two operations of process 1 wrote"), "{err}");
+}
+
+#[test]
 fn memory_limit_applies_to_the_unpacked_size() {
     let member = compress(&b";; a comment\n".repeat(8_000));
     let out = check(
