@@ -39,6 +39,7 @@ pub(super) enum CaveatKind {
     Detour,
     MappedFile,
     RestartedProcess,
+    MissingFlush,
 }
 
 impl Caveats {
@@ -86,7 +87,7 @@ impl Caveats {
         self.found.iter().map(|caveat| caveat.to_warning(""))
     }
 
-    pub(super) fn add_about_servers(
+    pub(super) fn add_about_programs(
         &mut self,
         scenario: &Scenario,
         (kind, message): (CaveatKind, String),

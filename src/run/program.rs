@@ -164,7 +164,7 @@ impl ProgramReport {
             outcome
                 .private_mut()
                 .caveats
-                .add_about_servers(scenario, warning);
+                .add_about_programs(scenario, warning);
         }
 
         if let Some(servers) = &self.servers {
@@ -214,11 +214,18 @@ impl ProgramReport {
     }
 
     fn list_warnings(&self) -> Vec<(CaveatKind, String)> {
+        let mut warnings = Vec::new();
+
+        // A correct program can show the weaker kinds of evidence during a fault.
+        if let Some((evidence @ HeldOutput::Seen, program)) = &self.held_output {
+            warnings.push((CaveatKind::MissingFlush, format!("{program} {evidence}")));
+        }
+
         let Some(servers) = &self.servers else {
-            return Vec::new();
+            return warnings;
         };
 
-        let mut warnings = Vec::from_iter(
+        warnings.extend(
             servers
                 .mapped_file
                 .clone()

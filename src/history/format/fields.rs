@@ -120,9 +120,24 @@ pub(super) fn parse_decimal_number(token: &str) -> Option<(u64, u32)> {
 }
 
 /// Returns the value that stands for a number which is no 64-bit integer.
-pub(super) fn wrap_number(digits: &str) -> Value {
+pub(crate) fn wrap_number(digits: &str) -> Value {
     let map = Map::new(vec![("number".into(), digits.into())]);
     Value::Map(map.expect("a single text is a valid key"))
+}
+
+/// Returns the digits of a value from [`wrap_number`].
+pub(crate) fn unwrap_number(value: &Value) -> Option<&str> {
+    let Value::Map(map) = value else {
+        return None;
+    };
+
+    match &map[..] {
+        [(Value::Text(key), Value::Text(digits))] if &**key == "number" => {
+            let is_number = digits.parse::<i64>().is_err() && digits.parse::<f64>().is_ok();
+            is_number.then_some(&**digits)
+        }
+        _ => None,
+    }
 }
 
 pub(super) struct ParsedEvent {

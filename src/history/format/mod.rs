@@ -27,6 +27,7 @@ pub(super) use edn::EdnTypeHints;
 pub(crate) use edn::{EdnReader, EdnSource};
 pub use edn_writer::write_edn;
 pub(crate) use edn_writer::write_edn_for_checkers;
+pub(crate) use fields::{unwrap_number, wrap_number};
 pub(super) use json::parse_json_key;
 pub use jsonl::{JsonLines, read_jsonl, write_jsonl};
 pub(crate) use jsonl::{MAX_LINE_BYTES, ParsedLines, write_elle_json};

@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::services::ServiceName;
 use crate::base::{ClientId, NodeId};
-use crate::history::{Map, Value};
+use crate::history::{Map, Value, wrap_number};
 use crate::process::Payload;
 
 /// Deeper JSON stays text, which protects the stack.
@@ -154,7 +154,7 @@ impl<'a> Body<'a> {
     }
 }
 
-/// A fraction, or an integer that needs more than 64 bits, becomes a text with its digits.
+/// A fraction, or an integer that needs more than 64 bits, has the same form as in a history file.
 fn convert_json(json: &str, depth: u32) -> Value {
     let convert_inner = |inner: &RawValue| convert_json(inner.get(), depth + 1);
 
@@ -174,7 +174,7 @@ fn convert_json(json: &str, depth: u32) -> Value {
                 .map(|(name, inner)| (Value::from(name.as_str()), convert_inner(inner)));
             Map::new(entries.collect()).ok().map(Value::Map)
         }),
-        _ => json.parse().ok().map(Value::Int),
+        _ => Some(json.parse().map_or_else(|_| wrap_number(json), Value::Int)),
     };
 
     converted.unwrap_or_else(|| Value::from(json))

@@ -5,7 +5,7 @@
 
 use super::envelope::{Body, Envelope};
 use super::generator::{Operation, Step};
-use crate::history::{Map, Value};
+use crate::history::{Map, Value, shorten_text, unwrap_number};
 use crate::workload::MaelstromWorkload;
 
 pub(super) const NOT_SUPPORTED: i64 = 10;
@@ -72,8 +72,19 @@ impl Answer {
     }
 
     fn garbage(expected: &str, found: &Value) -> Answer {
+        let found = match unwrap_number(found) {
+            Some(digits) if is_integer(digits) => {
+                format!(
+                    "{}, which exceeds the limit of 64 bits with a sign",
+                    shorten_text(digits)
+                )
+            }
+            Some(digits) => shorten_text(digits),
+            None => found.to_short_text(),
+        };
+
         Answer::Malformed {
-            why: format!("expected {expected}, found {}", found.to_short_text()),
+            why: format!("expected {expected}, found {found}"),
             content: Content::Garbage,
         }
     }
@@ -88,7 +99,12 @@ pub(super) fn interpret_response(
     let body = response.parse_body();
     let (request, _) = operation.create_request();
 
-    match (find_error(&body), operation) {
+    let error = match find_error(&body) {
+        Ok(error) => error,
+        Err(why) => return Answer::unreadable(why),
+    };
+
+    match (error, operation) {
         // Maelstrom counts this read as failed, and so misses a register that forgets its value.
         (Some(KEY_DOES_NOT_EXIST), Operation::ReadKey(_)) => Answer::Ok(Value::Nil),
         (Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED), Operation::Cas { .. }) => Answer::Conflict,
@@ -109,18 +125,33 @@ pub(super) fn interpret_response(
 /// Interprets a response that has no result.
 pub(super) fn interpret_acknowledgement(request: &str, response: &Envelope) -> Answer {
     let body = response.parse_body();
-    if let Some(code) = find_error(&body) {
-        return classify_error(code);
-    }
+    let form = match find_error(&body) {
+        Ok(Some(code)) => return classify_error(code),
+        Ok(None) => check_fields(request, None, &body),
+        Err(why) => Err(why),
+    };
 
     // No check depends on this response.
-    Answer::Ok(Value::Nil).with_form(check_fields(request, None, &body))
+    Answer::Ok(Value::Nil).with_form(form)
 }
 
-/// An error without a code counts as a timeout, which has the code 0.
-fn find_error(body: &Body<'_>) -> Option<i64> {
-    let is_error = body.get::<String>("type")? == "error";
-    is_error.then(|| body.get("code").unwrap_or(0))
+/// Returns the code if the response is an error. Fails for an error without an integer as its code.
+fn find_error(body: &Body<'_>) -> Result<Option<i64>, String> {
+    if body.get::<String>("type").as_deref() != Some("error") {
+        return Ok(None);
+    }
+
+    match body.raw("code") {
+        // A code beyond 64 bits is a custom one, and leaves the outcome open.
+        Some(code) if is_integer(code) => Ok(Some(code.parse().unwrap_or(i64::MAX))),
+        Some(_) => Err("expected an integer as the `code` of an error".to_owned()),
+        None => Err("expected the field `code` in an error".to_owned()),
+    }
+}
+
+fn is_integer(json: &str) -> bool {
+    json.bytes()
+        .all(|byte| byte == b'-' || byte.is_ascii_digit())
 }
 
 fn classify_error(code: i64) -> Answer {
@@ -184,11 +215,6 @@ fn check_required_fields(
 
 /// Maelstrom's schemas permit no `msg_id` or an integer of any size, but not null.
 pub(super) fn check_message_id(body: &Body<'_>) -> Result<(), String> {
-    let is_integer = |json: &str| {
-        json.bytes()
-            .all(|byte| byte == b'-' || byte.is_ascii_digit())
-    };
-
     match body.raw("msg_id") {
         Some(id) if !is_integer(id) => {
             Err("expected an integer as `msg_id`, or no such field".to_owned())
@@ -229,6 +255,9 @@ fn read_result(
         }
         (Operation::Send { .. }, _) => reject("an integer"),
 
+        (Operation::Poll | Operation::Assign(_), _) if unwrap_number(&value).is_some() => {
+            reject("an object")
+        }
         // Go also prints an empty map as null, which Maelstrom rejects.
         (Operation::Poll, Value::Nil) => {
             read_polled_messages(&[]).with_form(Err(format!("expected an object as `{field}`")))

@@ -16,6 +16,9 @@ pub(super) struct StdoutWatch {
     /// The time of the last line, or of the first byte that the buffer has kept since then.
     unflushed_since: Option<SimTime>,
     has_held_output: bool,
+    had_output_at_timeout: bool,
+    /// True if the program has not flushed since a timeout that found output in the buffer.
+    is_flush_overdue: bool,
 
     /// The request of the setup and its answer do not count.
     has_request: bool,
@@ -27,6 +30,7 @@ impl StdoutWatch {
     /// A new process has an empty buffer.
     pub(super) fn on_start(&mut self) {
         self.unflushed_since = None;
+        self.is_flush_overdue = false;
     }
 
     pub(super) fn on_request(&mut self) {
@@ -47,11 +51,19 @@ impl StdoutWatch {
         }
 
         self.unflushed_since = is_unflushed.then_some(now);
+        self.is_flush_overdue = false;
     }
 
     /// A client has given up a request.
     pub(super) fn on_timeout(&mut self) {
         self.has_timed_out |= self.has_request;
+        self.had_output_at_timeout |= self.is_unflushed();
+        self.is_flush_overdue = self.is_unflushed();
+    }
+
+    /// A client program has one open request, so output in its buffer is the missing answer.
+    pub(super) fn on_timeout_of_only_request(&mut self) {
+        self.on_timeout();
         self.has_held_output |= self.is_unflushed();
     }
 
@@ -60,8 +72,10 @@ impl StdoutWatch {
     }
 
     pub(super) fn find_held_output(&self) -> Option<HeldOutput> {
-        if self.has_held_output {
+        if self.has_held_output || self.is_flush_overdue {
             Some(HeldOutput::Seen)
+        } else if self.had_output_at_timeout {
+            Some(HeldOutput::Brief)
         } else if self.has_timed_out && !self.has_printed {
             Some(HeldOutput::Possible)
         } else {

@@ -37,6 +37,8 @@ pub(crate) struct OmittedResponses {
 pub(crate) enum HeldOutput {
     /// The runner has seen the output.
     Seen,
+    /// The runner has seen output at a timeout, but a flush or a restart followed.
+    Brief,
     /// The program has printed nothing.
     Possible,
 }
@@ -88,7 +90,7 @@ impl OmittedResponses {
 impl fmt::Display for HeldOutput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let evidence = match self {
-            HeldOutput::Seen => "kept output in the buffer of its stdout",
+            HeldOutput::Seen | HeldOutput::Brief => "kept output in the buffer of its stdout",
             HeldOutput::Possible => "printed no answer, which may be in a buffer of its stdout",
         };
         write!(

@@ -172,6 +172,18 @@ fn response_without_a_result_makes_the_run_unknown() {
             "as `in_reply_to`",
         ),
         (
+            "lin-kv",
+            "value",
+            "response['type'] = 'error'",
+            "the field `code`",
+        ),
+        (
+            "lin-kv",
+            "value",
+            "response.update(type='error', code='11')",
+            "an integer as the `code`",
+        ),
+        (
             "txn-rw-register",
             "txn",
             "response['txn'].pop()",
@@ -203,4 +215,69 @@ fn cas_that_always_conflicts_makes_the_run_unknown() {
 
     let (_, detail) = find_check(&parse_results(&ended.with(3)), "requests");
     assert!(detail.contains("`cas` succeeded"), "{detail}");
+}
+
+#[test]
+fn numbers_of_a_program_are_no_texts() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+
+    let change = "response['id'] = [str, float][matches % 2](matches // 6 + 0.5)";
+    run_with_change(&folder, "unique-ids", "id", change, "").with(0);
+    run_with_change(&folder, "unique-ids", "id", "response['id'] = 1.5", "").with(1);
+
+    for (workload, value, expected) in [
+        ("g-counter", "8.0", "found 8.0"),
+        ("g-counter", "10**30", "the limit of 64 bits"),
+        ("lin-kv", "2.0", r#"{"number":"2.0"}"#),
+    ] {
+        let change = format!("response['value'] = {value}");
+        let ended = run_with_change(&folder, workload, "value", &change, "").with(1);
+
+        let (_, detail) = describe_failure(&ended);
+        assert!(detail.contains(expected), "{detail}");
+    }
+}
+
+#[test]
+fn missing_flush_in_valid_runs_gets_one_warning() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    let source = folder.read("node.py");
+    folder.write(
+        "late.py",
+        source.replace("flush=True", "flush=body['in_reply_to'] < 15"),
+    );
+
+    for (program, warnings) in [("late.py", 1), ("node.py", 0)] {
+        let scenario = format!(
+            "edition = 2
+protocol = 'program'
+nodes = 1
+duration = '6s'
+program = {{ bin = '{program}', workload = 'lin-kv', verify_determinism = false }}
+clients = {{ count = 2, rate = 30.0, until = '3s', timeout = '1s' }}
+"
+        );
+        let contestants = "[[contestant]]
+name = 'first'
+[[contestant]]
+name = 'second'
+program.bin = 'node.py'
+";
+        folder.write("both.toml", format!("{scenario}{contestants}"));
+        folder.write("one.toml", scenario);
+
+        for command in [
+            "run one.toml -q --seed 1",
+            "sweep one.toml --seeds 0..2",
+            "compare both.toml --seeds 0..2",
+        ] {
+            let err = folder.atropos(command).with(0).err;
+            let found = err.matches("n0 kept output in the buffer").count();
+            assert_eq!(found, warnings, "{command}: {err}");
+        }
+    }
 }

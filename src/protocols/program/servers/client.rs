@@ -80,7 +80,7 @@ impl Client<ServerNode> for ServerClient {
             // The driver may wait forever, and a late answer would belong to the next request.
             (TIMEOUT, _) => {
                 self.log("atropos: the request has timed out", ctx);
-                self.watch_stdout(ctx).on_timeout();
+                self.watch_stdout(ctx).on_timeout_of_only_request();
                 self.request = None;
                 self.start_program(ctx);
                 self.relay(ctx, |workload, relay| workload.on_timer(timer, relay));

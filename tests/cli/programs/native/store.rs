@@ -1,7 +1,8 @@
 //! A server with a set of integers in a file, and its client for the workload `g-set`.
 //!
 //! `store serve [no-sync] [PEER...]`: after its answer, the server tries once to send an element to
-//! each peer. `store client [garbles|silent]`: the client uses the host that `init` suggests.
+//! each peer. `store client [garbles|silent|no-code]`: the client uses the host that `init`
+//! suggests.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -145,6 +146,9 @@ fn run_client(mistake: &str) -> io::Result<()> {
             Ok(_) if mistake == "silent" => {}
             Ok(elements) if mistake == "garbles" && elements.matches(',').count() % 3 == 2 => {
                 println!(r#"{{"type": "read_ok", "value": "junk"}}"#);
+            }
+            Ok(elements) if mistake == "no-code" && elements.matches(',').count() % 3 == 2 => {
+                println!(r#"{{"type": "error"}}"#);
             }
             Ok(response) if response == "ok" => println!(r#"{{"type": "add_ok"}}"#),
             Ok(elements) => println!(r#"{{"type": "read_ok", "value": {elements}}}"#),
