@@ -5,7 +5,7 @@ use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, Moment, ScenarioItem, Section};
 use crate::check::ConsistencyPromise;
 use crate::check::transactions::IsolationLevel;
-use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
+use crate::faults::{FaultKind, Release, SECTION, list_schedulable_fault_kinds};
 use crate::network::topology::{ROUTE_SECTION, SECTION as TOPOLOGY};
 use crate::scenario::pins::is_pin_section;
 use crate::scenario::sections::EXPECT;
@@ -451,7 +451,14 @@ impl Reference {
         };
 
         let keys = names.iter().filter_map(|name| find(name));
-        let lines = self.format_example_lines(&join_key_path(SECTION.name, kind.name), keys);
+        let mut lines = self.format_example_lines(&join_key_path(SECTION.name, kind.name), keys);
+        if key == "across_restarts" {
+            lines = lines.replace(
+                Release::ReceiverRestart.name(),
+                Release::ReceiverRole.name(),
+            );
+        }
+
         format!("[[{}]]\nkind = \"{}\"\n{lines}", SECTION.name, kind.name)
     }
 }

@@ -54,30 +54,26 @@ impl Caveats {
         let mut caveats = Caveats::default();
         caveats.inspect_faults(scenario, outcome, is_complete);
 
-        let mut add = |kind, message| {
-            if let Some(origin) = scenario.origin_of_clients() {
-                caveats.add(kind, origin, message);
-            }
-        };
-
         let needs_all_keys = is_complete && !scenario.private().partial_read_back;
         if needs_all_keys && let Some((unread @ 1.., keys)) = count_unread_keys(scenario, outcome) {
             let message = format!(
                 "`read_back` was cut short: no final read for {unread} of {keys} keys, so a \
                  lost write can go unnoticed: if the cluster still answers, raise `duration`"
             );
-            add(CaveatKind::ShortReadBack, message);
+            if let Some(origin) = scenario.origin_of_clients() {
+                caveats.add(CaveatKind::ShortReadBack, origin, message);
+            }
         }
 
         let is_noticeable = outcome
             .outages
             .is_some_and(|outages| detour >= outages.min_duration);
-        if is_noticeable && !scenario.chooses_nodes_of_clients() {
+        if is_noticeable && let Some(origin) = scenario.origin_of_missing_node_choice() {
             let message = format!(
                 "nodes that never serve clients delayed an operation by {detour}, which counts in \
-                 latencies and outages: set `edition = 2`"
+                 latencies and outages: set `clients.serving_nodes_only = true`"
             );
-            add(CaveatKind::Detour, message);
+            caveats.add(CaveatKind::Detour, &origin, message);
         }
 
         caveats

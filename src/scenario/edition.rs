@@ -88,7 +88,7 @@ pub(crate) const CHANGES: &[EditionChange] = &[
         ..switch(
             "faults.across_restarts",
             TURNS_ON,
-            "A new role releases held messages, and is the moment `role-changed`, also after a crash of the node.",
+            "In a `delay` or `duplicate`, a new role releases messages also after a crash of the node. The moment `role-changed`, which has no key, becomes `new-role`.",
         )
     },
     EditionChange {

@@ -7,7 +7,7 @@ use toml::de::DeTable;
 use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
 use super::edition::{fit_fault_to_edition, read_edition};
-use super::versions::VERSION;
+use super::versions::{VERSION, read_version};
 use super::{Diagnostic, NodeSettings, sections};
 use crate::base::keys::{
     AdminArguments, AdminCommand, AdminRequest, KeyKind, KeyProblem, Moment, MomentCondition,
@@ -468,7 +468,7 @@ impl Decoder<'_> {
             self.report_conflict(&problem, &[&table]);
         }
 
-        if table.is_valid && settings.plain_seeds > Some(settings.version) {
+        if table.is_valid && settings.plain_seeds > Some(read_version(self.root)) {
             let problem = KeyProblem::new("plain_seeds", "`plain_seeds` must not exceed `version`");
             self.report_conflict(&problem.conflicting_with("version"), &[&table]);
         }

@@ -139,11 +139,17 @@ impl Scenario {
         &mut self.variants
     }
 
-    /// True if the file has decided which nodes clients ask, with an edition or with the key.
-    pub(crate) fn chooses_nodes_of_clients(&self) -> bool {
+    /// Returns the start of the file, unless an edition or the key decides which nodes clients ask.
+    pub(crate) fn origin_of_missing_node_choice(&self) -> Option<Arc<Origin>> {
         let private = self.private();
-        private.file_without_edition.0.is_none()
-            || private.sections.clients.has_key("serving_nodes_only")
+        let path = private.file_without_edition.0.as_deref()?;
+        let origin = Origin {
+            path: path.to_owned(),
+            line: 1,
+            column: 1,
+        };
+
+        (!private.sections.clients.has_key("serving_nodes_only")).then(|| Arc::new(origin))
     }
 
     /// Returns the place of `[clients]` in the file.

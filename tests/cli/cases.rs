@@ -110,7 +110,10 @@ fn clients_can_avoid_nodes_that_never_serve() {
     );
 
     for folder in [open_case("outages-without-a-fault"), create_folder(&spares)] {
-        assert_contains(&run(&folder, "-q").0.err, "outages: set `edition = 2`");
+        assert_contains(
+            &run(&folder, "-q").0.err,
+            "warning: a.toml:1:1: nodes that never serve clients",
+        );
 
         let (ended, results) = run(&folder, "--set edition=2");
         assert_eq!(ended.err, "");
