@@ -426,7 +426,7 @@ impl BaselineDiff {
             let name = &entry.name;
             match before.contestants.iter().find(|other| other.name == *name) {
                 Some(earlier) => {
-                    found.compare_contestant(before.measures_version, earlier, entry, &shared)
+                    found.compare_contestant(before.measures_version, earlier, entry, &shared);
                 }
                 None => {
                     let note = format!("the baseline does not contain {name}");

@@ -47,7 +47,7 @@ pub(super) fn audit_scenario(number: usize) -> Audit {
     session.audit_sweep(&runs[0]);
     session.audit_charts(&runs[0]);
 
-    if number % 6 == 0 {
+    if number.is_multiple_of(6) {
         let under_load = session.audit_runs(&format!("--set clients.rate={RATE}"));
         session.audit_comparison(&runs, Some(&under_load));
         session.audit_series(&under_load);
