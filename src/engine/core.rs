@@ -650,13 +650,17 @@ fn find_arrival_on_uniform_link(
     let decisions = &env.decisions;
     let draws = decisions.create_seeded_message_rng(link, now, nth);
     let burst_word = |nth| decisions.random_number_for_loss_burst(link, nth);
-    let on_transmit = |departure, is_queued: bool| {
-        env.departures.set(slot, departure);
-        increase_counter(&mut env.counters.messages_queued, u64::from(is_queued));
-    };
 
-    env.network
-        .find_arrival_on_uniform_link(sent, &draws, burst_word, on_transmit)
+    env.network.find_arrival_on_uniform_link(
+        sent,
+        &draws,
+        burst_word,
+        #[inline(always)]
+        |departure, is_queued| {
+            env.departures.set(slot, departure);
+            increase_counter(&mut env.counters.messages_queued, u64::from(is_queued));
+        },
+    )
 }
 
 /// The function has no type parameters, so the compiler generates its code once, not for each

@@ -223,7 +223,7 @@ impl Network {
         sent: SentMessage,
         draws: &impl SkipAhead,
         word: impl Fn(u32) -> u64,
-        on_transmit: impl FnOnce(SimTime, bool),
+        mut on_transmit: impl FnMut(SimTime, bool),
     ) -> Option<SimTime> {
         let SentMessage {
             link, now, size, ..

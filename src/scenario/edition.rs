@@ -9,6 +9,7 @@ use toml::de::DeTable;
 
 use super::decode::{DecodedTable, Decoder, integer_to_u64, parse_default_value};
 use super::effects::EffectScope;
+use super::node_settings::belongs_to_cluster;
 use super::private_part::NodeKind;
 use super::warnings::list_varied_settings;
 use super::{ProtocolSpec, Scenario, ValidationContext};
@@ -338,9 +339,16 @@ impl DeclaredEffects {
             ..ValidationContext::default()
         };
 
+        // Of the keys that a seed draws, only those about the whole cluster decide which nodes serve.
+        let mut keys_of_cluster = protocol.section.keys.to_vec();
+        keys_of_cluster.retain(belongs_to_cluster);
+        let of_seeds = list_varied_settings(scenario, |name| {
+            keys_of_cluster.iter().any(|key| key.name == name)
+        });
+
         let of_nodes = scenario.list_protocol_settings().skip(1);
         let mut common: Option<Vec<&'static str>> = None;
-        for settings in list_varied_settings(scenario).into_iter().chain(of_nodes) {
+        for settings in of_seeds.into_iter().chain(of_nodes) {
             let mut problems = (protocol.validate)(&settings, &context);
             problems.retain(|problem| problem.has_no_effect);
 

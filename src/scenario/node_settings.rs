@@ -180,7 +180,7 @@ impl Decoder<'_> {
 /// The documentation of any other key can end with this sentence, which the reader then enforces.
 const SAME_ON_ALL_NODES: &str = "The value must be the same on all nodes.";
 
-fn belongs_to_cluster(key: &Key) -> bool {
+pub(super) fn belongs_to_cluster(key: &Key) -> bool {
     key.doc.ends_with(SAME_ON_ALL_NODES)
         || matches!(
             key.kind,

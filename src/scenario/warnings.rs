@@ -182,7 +182,7 @@ impl<'p> Decoder<'p> {
             return unused;
         }
 
-        for common in list_varied_settings(scenario) {
+        for common in list_varied_settings(scenario, |_| true) {
             let of_tables = scenario
                 .node_settings
                 .iter()
@@ -515,8 +515,11 @@ fn list_nodes_crashed_at(
 }
 
 /// Lists the settings of the protocol's section, and these settings with each value of each
-/// variation.
-pub(super) fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
+/// variation that sets a selected key.
+pub(super) fn list_varied_settings(
+    scenario: &Scenario,
+    is_selected: impl Fn(&str) -> bool,
+) -> Vec<Settings> {
     let common = &scenario.protocol_settings;
     let mut all = vec![common.clone()];
 
@@ -530,6 +533,9 @@ pub(super) fn list_varied_settings(scenario: &Scenario) -> Vec<Settings> {
         for value in variation.values {
             let mut drawn = Settings::default();
             value.store_value_in_settings(variation.key, &mut drawn);
+            if !drawn.iter().any(|(key, _)| is_selected(key)) {
+                continue;
+            }
 
             let mut settings = common.clone();
             for (key, value) in drawn.iter() {
