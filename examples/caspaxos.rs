@@ -1,4 +1,4 @@
-//! CASPaxos (Rystsov, 2018). `docs/real-protocol.md` builds this program step by step.
+//! CASPaxos (Rystsov, 2018). `docs/guides/real-protocol.md` builds this program step by step.
 
 use std::collections::{BTreeMap, BTreeSet};
 

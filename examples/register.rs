@@ -1,4 +1,4 @@
-//! A register on a primary and its backups. `docs/own-protocol.md` explains this program.
+//! A register on a primary and its backups. `docs/tutorials/own-protocol.md` explains this program.
 
 use atropos::history::Value;
 use atropos::prelude::*;

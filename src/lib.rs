@@ -86,7 +86,7 @@
 //! the messages between nodes.
 //!
 //! A program that calls `atropos::cli::run(&registry)` in `main` has all commands of atropos.
-//! `docs/own-protocol.md` explains the command `atropos new --protocol`, which creates such a
+//! `docs/tutorials/own-protocol.md` explains the command `atropos new --protocol`, which creates such a
 //! program.
 //!
 //! # Simulate without scenarios

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a sharded sweep on two HyperQueue workers, and kills one worker in the middle of a shard. The merged results must
 # be identical to those of an undisturbed sweep. Then runs sweeps that fail in several ways, which `atropos merge` must
-# report without help from the scheduler. See docs/many-machines.md.
+# report without help from the scheduler. See docs/guides/many-machines.md.
 #
 # Usage: tests/hyperqueue.sh ATROPOS
 # Needs Linux with user namespaces, unshare, ip, pgrep, and python3 with venv. If python3 does not have HyperQueue, the

@@ -64,12 +64,12 @@ expect_compile_error() {
 }
 
 cd "$work"
-follow_page "$root/docs/own-protocol.md" commands
+follow_page "$root/docs/tutorials/own-protocol.md" commands
 run_command "cargo test"
 grep -q 'test result: ok. 1 passed' "$work/output" || fail "the test of the template did not pass"
 
 cd "$work"
-follow_page "$root/docs/real-protocol.md" files
+follow_page "$root/docs/guides/real-protocol.md" files
 
 cp src/main.rs "$work/main.rs"
 expect_compile_error 'bugs.forgets_promise' 'bugs.forgets_promis' 'no field `forgets_promis` on type `Bugs`'

@@ -1,6 +1,6 @@
 """Compares the predictions of atropos with three real servers of etcd and of ZooKeeper.
 
-docs/real-servers.md describes the experiments.
+docs/studies/predictions.md describes the experiments.
 """
 
 import argparse

@@ -8,7 +8,7 @@
 //!   estimates the difference between two of them.
 //! * [`statistics`] has the confidence intervals.
 //!
-//! `docs/compare.md` explains the method and its limits.
+//! `docs/reference/compare.md` explains the method and its limits.
 
 mod charts;
 pub mod comparison;

@@ -1,4 +1,4 @@
-//! The lock-step protocol between the simulator and a program. `docs/programs/lock-step.md` defines it.
+//! The lock-step protocol between the simulator and a program. `docs/reference/programs/lock-step.md` defines it.
 //!
 //! In a turn, the simulator writes one event, and the program answers with lines until it is idle.
 //! Only one program runs at a time, and no simulated time passes during a turn.

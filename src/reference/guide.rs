@@ -1,4 +1,4 @@
-//! Generates the scenario reference: `docs/scenario.md` and the pages in `docs/scenario/`.
+//! Generates the scenario reference: `docs/reference/scenario.md` and the pages in `docs/reference/scenario/`.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -31,8 +31,8 @@ const GUIDES: &[(&str, &str)] = &[
     ("liveness", "liveness.md"),
     ("compare", "compare.md"),
     ("contestant", "compare.md"),
-    ("program", "programs.md"),
-    ("servers", "servers.md"),
+    ("program", "../tutorials/program.md"),
+    ("servers", "../tutorials/server.md"),
     ("pinned_operations", "shrink.md#pins"),
     ("pinned_deliveries", "shrink.md#pins"),
     ("pinned_draws", "shrink.md#pins"),
@@ -45,7 +45,7 @@ enum Layout {
 }
 
 struct Chapter {
-    /// The name of the chapter's file in `docs/scenario/`, without `.md`.
+    /// The name of the chapter's file in `docs/reference/scenario/`, without `.md`.
     page: String,
     /// The level of the heading if all chapters are on one page.
     level: usize,
@@ -215,7 +215,7 @@ impl Reference {
             if let Some((_, page)) = GUIDES.iter().find(|(name, _)| *name == section.name) {
                 text += &format!(" [The guide](../{page}) shows how to use this section.");
             } else if self.protocol(section.name).is_some() {
-                text += " [The manual](../README.md) describes each built-in protocol.";
+                text += " [The manual](../../README.md) describes each built-in protocol.";
             }
 
             // A longer example only repeats the defaults of the table.

@@ -13,7 +13,7 @@ use crate::run::Outcome;
 pub(crate) struct FigureSpec {
     /// The field in the JSON object of the group.
     pub(crate) name: &'static str,
-    /// The description in Markdown, for `atropos explain` and `docs/results.md`.
+    /// The description in Markdown, for `atropos explain` and `docs/reference/results.md`.
     pub(crate) doc: &'static str,
     /// The name in text, without the unit. Tables of text omit a figure without a label.
     pub(crate) label: Option<&'static str>,

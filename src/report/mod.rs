@@ -6,7 +6,7 @@
 //! * [`write_operations`] writes `ops.csv`.
 //! * [`Latencies`] computes percentiles of the latency.
 //!
-//! `docs/results.md` describes all fields and columns.
+//! `docs/reference/results.md` describes all fields and columns.
 
 pub(crate) mod accounts;
 pub mod charts;

@@ -17,7 +17,7 @@ use crate::run::{CheckResult, CheckStatus, LIMITS, NodeFault, Outcome, ProtocolM
 use crate::scenario::sections::VERDICTS;
 use crate::scenario::{ExpectedVerdict, LocatedError, NO_VIOLATION, RequiredEvent, Scenario};
 
-/// The figures of one run. Serializes to `results.json`, which `docs/results.md` describes.
+/// The figures of one run. Serializes to `results.json`, which `docs/reference/results.md` describes.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
 pub struct RunResults {
     /// The name of the scenario.

@@ -114,7 +114,7 @@ pub struct TraceLine {
 }
 
 impl TraceLine {
-    /// All kinds of event. `docs/results.md` describes each kind.
+    /// All kinds of event. `docs/reference/results.md` describes each kind.
     pub const KINDS: &'static [(&'static str, &'static str)] = &[
         ("message", "a message between nodes arrives"),
         ("request", "a client's request arrives"),

@@ -8,7 +8,7 @@
 //! * [`ValidationContext`] lets a protocol check its settings against the rest of the scenario.
 //!   With [`Effects`], it warns about settings that cannot have an effect.
 //!
-//! `docs/scenario.md` describes all keys.
+//! `docs/reference/scenario.md` describes all keys.
 
 // The modules process a scenario in this order:
 //

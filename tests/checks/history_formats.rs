@@ -76,12 +76,14 @@ fn all_formats_parse_to_the_same_operations() {
 
 #[test]
 fn docs_name_every_history_format() {
-    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/histories.md"))
-        .unwrap();
+    let page = fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/histories.md"),
+    )
+    .unwrap();
     for name in Format::NAMES.into_iter().chain(Kind::NAMES) {
         assert!(
             page.contains(&format!("`{name}`")),
-            "docs/histories.md does not name `{name}`"
+            "docs/reference/histories.md does not name `{name}`"
         );
     }
 }

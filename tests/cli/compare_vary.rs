@@ -310,7 +310,10 @@ fn run_example(name: &str) -> Value {
         .lines()
         .find_map(|line| line.strip_prefix("# atropos "))
         .unwrap();
-    assert!(read_file("docs/compare.md").contains(command), "{command}");
+    assert!(
+        read_file("docs/reference/compare.md").contains(command),
+        "{command}"
+    );
 
     let command = command.replace("--seeds 0..20", "--seeds 0..2 --json");
     let out = Folder::new(name).atropos(&command).with(0).out;

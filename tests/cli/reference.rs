@@ -412,8 +412,8 @@ fn library_of_new_protocol_is_a_folder_or_git_address() {
     assert!(!folder.0.join("mine").exists());
 }
 
-/// `docs/results.md` and `docs/sweeps.md` document every file name, JSON field, CSV column and exit
-/// code, except for the counters in `docs/scenario/counters.md`.
+/// `docs/reference/results.md` and `docs/reference/sweeps.md` document every file name, JSON field, CSV column and exit
+/// code, except for the counters in `docs/reference/scenario/counters.md`.
 #[test]
 fn results_page_documents_every_field() {
     let folder = Folder::new("results");
@@ -425,7 +425,7 @@ fn results_page_documents_every_field() {
     folder.atropos("run run.toml --seed 7").with(0);
     folder.atropos("replay run.toml --seed 7").with(0);
 
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference");
     let page = ["results.md", "sweeps.md"]
         .map(|page| fs::read_to_string(docs.join(page)).unwrap())
         .concat();
@@ -441,7 +441,7 @@ fn results_page_documents_every_field() {
         let named = page.contains(&format!("`{name}`")) || page.contains(&format!("\"{name}\""));
         assert!(
             named,
-            "docs/results.md and docs/sweeps.md do not name `{name}`"
+            "docs/reference/results.md and docs/reference/sweeps.md do not name `{name}`"
         );
     }
 
@@ -449,7 +449,7 @@ fn results_page_documents_every_field() {
         assert!(page.contains(&format!("\n| {code} | ")), "{code}");
     }
 
-    // `docs/scenario/counters.md` says that these files contain both names of a counter.
+    // `docs/reference/scenario/counters.md` says that these files contain both names of a counter.
     for (file, counters) in [
         ("run/0x7/results.json", "faults"),
         ("run/sweep.json", "coverage"),

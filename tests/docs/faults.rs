@@ -1,4 +1,4 @@
-//! `docs/faults/tests.md` lists tests and scenarios for every fault, and names only existing ones.
+//! `docs/contributing/fault-tests.md` lists tests and scenarios for every fault, and names only existing ones.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +11,7 @@ use atropos::registry;
 use crate::support::root;
 
 fn read_page() -> String {
-    fs::read_to_string(root().join("docs/faults/tests.md")).unwrap()
+    fs::read_to_string(root().join("docs/contributing/fault-tests.md")).unwrap()
 }
 
 /// The cells of all tables with four columns.
@@ -61,7 +61,7 @@ fn every_fault_has_a_table_row() {
         assert_eq!(
             row.count(),
             1,
-            "`{name}` needs exactly one row in docs/faults/tests.md"
+            "`{name}` needs exactly one row in docs/contributing/fault-tests.md"
         );
     }
 
@@ -71,7 +71,7 @@ fn every_fault_has_a_table_row() {
     assert_eq!(
         scheduled.count(),
         list_schedulable_fault_kinds().count(),
-        "docs/faults/tests.md has a row for an unknown fault"
+        "docs/contributing/fault-tests.md has a row for an unknown fault"
     );
 }
 

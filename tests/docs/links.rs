@@ -37,12 +37,12 @@ fn links_lead_to_existing_files_and_anchors() {
 
 #[test]
 fn missing_files_and_anchors_are_detected() {
-    let page = root().join("docs/scenario.md");
+    let page = root().join("docs/reference/scenario.md");
 
     for link in [
         "#values",
         "scenario/network.md#network.loss",
-        "../scenarios",
+        "../../scenarios",
     ] {
         assert!(has_target(&page, link), "{link}");
     }

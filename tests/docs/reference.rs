@@ -1,4 +1,4 @@
-//! The generated reference is complete and correct: `docs/scenario/` and `atropos explain` cover
+//! The generated reference is complete and correct: `docs/reference/scenario/` and `atropos explain` cover
 //! every name, every example is valid, and the committed files are up to date. `ATROPOS_BLESS=1`
 //! regenerates these files.
 
@@ -108,14 +108,14 @@ fn committed_schema_and_guide_are_up_to_date() {
 
     let pages = reference.format_scenario_pages();
     for (path, text) in &pages {
-        golden::check_file(&format!("docs/{path}"), text);
+        golden::check_file(&format!("docs/reference/{path}"), text);
     }
 
-    for entry in std::fs::read_dir(root().join("docs/scenario")).unwrap() {
+    for entry in std::fs::read_dir(root().join("docs/reference/scenario")).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(
             name.starts_with('.') || pages.contains_key(&format!("scenario/{name}")),
-            "docs/scenario/{name} is not generated: remove it"
+            "docs/reference/scenario/{name} is not generated: remove it"
         );
     }
 }

@@ -22,7 +22,7 @@ fn index_lists_all_protocols() {
         let page = find_protocol_page(name);
         let bugs = match spec.bugs.len() {
             0 => "none".to_owned(),
-            count => format!("[{count}](faults/{name}-bugs.md)"),
+            count => format!("[{count}](studies/bugs/{name}.md)"),
         };
         rows += &format!("| [`{name}`]({page}) | {} | {bugs} |\n", spec.doc);
     }
@@ -52,7 +52,7 @@ fn pages_of_protocols_name_all_planted_bugs() {
 #[test]
 fn liveness_page_describes_each_protocol() {
     let header = "| protocol | recovery |";
-    check_described_rows("docs/liveness.md", header, &list_protocols());
+    check_described_rows("docs/reference/liveness.md", header, &list_protocols());
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn results_page_describes_each_protocol() {
         "| protocol | surviving state |",
         "| protocol | shards |",
     ] {
-        check_described_rows("docs/results.md", header, &list_protocols());
+        check_described_rows("docs/reference/results.md", header, &list_protocols());
     }
 }
 
@@ -94,7 +94,7 @@ fn compare_page_lists_all_shipped_comparisons() {
 
         let folder = format!("results/reference/{name}");
         let results = if root().join(&folder).is_dir() {
-            format!("[measured](../{folder})")
+            format!("[measured](../../{folder})")
         } else {
             "none".to_owned()
         };
@@ -102,7 +102,11 @@ fn compare_page_lists_all_shipped_comparisons() {
         rows += &format!("| `{name}` | {} | {results} |\n", names.join(", "));
     }
 
-    golden::check_rows("docs/compare.md", "| scenario | contestants |", &rows);
+    golden::check_rows(
+        "docs/reference/compare.md",
+        "| scenario | contestants |",
+        &rows,
+    );
 }
 
 #[test]
@@ -268,10 +272,10 @@ fn list_protocols_with_bugs() -> Vec<atropos::scenario::ProtocolSpec> {
 /// Returns the path of the page in `docs/`.
 fn find_protocol_page(protocol: &str) -> String {
     match protocol {
-        "multi-paxos" => "systems/paxos.md".to_owned(),
-        "program" => "programs/maelstrom.md".to_owned(),
-        "servers" => "servers.md".to_owned(),
-        _ => format!("systems/{protocol}.md"),
+        "multi-paxos" => "studies/paxos.md".to_owned(),
+        "program" => "reference/programs/maelstrom.md".to_owned(),
+        "servers" => "tutorials/server.md".to_owned(),
+        _ => format!("studies/{protocol}.md"),
     }
 }
 
@@ -299,7 +303,7 @@ fn profiles_list_their_options() {
 
     for name in ["etcd", "zookeeper"] {
         golden::check_block(
-            "docs/profiles.md",
+            "docs/reference/profiles.md",
             &format!("<!-- generated from src/reference/profiles.rs: {name} -->"),
             &format!("<!-- end of {name} -->"),
             &format!("\n{}\n", reference.format_options_of_profile(name).unwrap()),

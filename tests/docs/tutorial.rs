@@ -2,7 +2,7 @@
 
 #[test]
 fn blocks_of_part_two_are_the_example() {
-    let page = include_str!("../../docs/real-protocol.md");
+    let page = include_str!("../../docs/guides/real-protocol.md");
     let blocks: Vec<&str> = page
         .split("```rust\n")
         .skip(1)

@@ -1,5 +1,5 @@
 //! A slow, obvious account of outages, from the text of `ops.csv` and the rules in
-//! `docs/results.md`.
+//! `docs/reference/results.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

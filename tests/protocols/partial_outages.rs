@@ -1,5 +1,5 @@
 //! The outages of single keys and clients equal those of a slow oracle, which knows only the text
-//! of `ops.csv` and the rules in `docs/results.md`.
+//! of `ops.csv` and the rules in `docs/reference/results.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -14,7 +14,7 @@ use atropos::scenario::{self, Scenario, Source};
 
 use crate::{golden, shipped};
 
-const PAGE: &str = "docs/systems/two-phase-commit.md";
+const PAGE: &str = "docs/studies/two-phase-commit.md";
 const VARIANTS: [&str; 3] = ["basic", "presumed-abort", "presumed-commit"];
 
 /// The id of the first transaction in traces.

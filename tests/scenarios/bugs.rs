@@ -103,7 +103,7 @@ fn disk_fault_canaries_fail_within_200_seeds() {
     }
 }
 
-/// The scenario of `bug`, and the checks that detect it according to `docs/faults/`.
+/// The scenario of `bug`, and the checks that detect it according to `docs/studies/bugs/`.
 fn scenario_of<'a>(
     bug: &str,
     scenarios: &'a [(String, Scenario)],
@@ -125,7 +125,7 @@ fn scenario_of<'a>(
     let row = docs
         .lines()
         .find(|line| names.iter().any(|name| line.contains(name)));
-    let row = row.unwrap_or_else(|| panic!("{bug} has no row in its page in docs/faults/"));
+    let row = row.unwrap_or_else(|| panic!("{bug} has no row in its page in docs/studies/bugs/"));
 
     (scenario, row.split('|').nth(3).unwrap())
 }
@@ -138,7 +138,7 @@ fn count_detections(
     correct_seeds: u64,
     seeds: Range<u64>,
 ) -> Vec<(&'static str, usize)> {
-    let docs = read_file(&format!("docs/faults/{protocol}-bugs.md"));
+    let docs = read_file(&format!("docs/studies/bugs/{protocol}.md"));
     let scenarios = scenarios_of(protocol);
     let count_one = |bug: &'static str| {
         let (scenario, checks) = scenario_of(bug, &scenarios, &docs);

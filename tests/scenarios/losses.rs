@@ -71,7 +71,7 @@ fn committed_table_meets_the_expectations() {
     assert!(found.is_empty(), "{}", found.join("\n"));
 }
 
-/// `docs/losses.md` matches the committed table. `ATROPOS_BLESS=1` updates its tables.
+/// `docs/studies/losses.md` matches the committed table. `ATROPOS_BLESS=1` updates its tables.
 #[test]
 fn losses_page_matches_the_committed_table() {
     golden::assert_current(page::update(Mode::of_tests(), &read_committed_rows()));

@@ -1,4 +1,4 @@
-//! The tables of faults and of figures in `docs/systems/aerospike.md`, and `results/reference/aerospike-bugs.csv`.
+//! The tables of faults and of figures in `docs/studies/aerospike.md`, and `results/reference/aerospike-bugs.csv`.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -15,8 +15,8 @@ use super::estimate_median_seeds;
 use crate::support::golden::Mode;
 use crate::support::{parallel, read_file, shipped};
 
-pub(crate) const MANUAL: &str = "docs/systems/aerospike.md";
-const BUG_PAGE: &str = "docs/faults/aerospike-bugs.md";
+pub(crate) const MANUAL: &str = "docs/studies/aerospike.md";
+const BUG_PAGE: &str = "docs/studies/bugs/aerospike.md";
 pub(crate) const BUG_TABLE: &str = "results/reference/aerospike-bugs.csv";
 
 pub(crate) fn update_faults(mode: Mode) -> Result<(), String> {

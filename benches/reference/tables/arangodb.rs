@@ -1,4 +1,4 @@
-//! The tables of faults, outages and derived figures in `docs/systems/arangodb.md`, and
+//! The tables of faults, outages and derived figures in `docs/studies/arangodb.md`, and
 //! `results/reference/arangodb-bugs.csv`.
 
 use std::ops::{Range, RangeInclusive};
@@ -15,7 +15,7 @@ use super::{estimate_median_seeds, format_counts, summarise};
 use crate::support::golden::Mode;
 use crate::support::{parallel, shipped};
 
-const MANUAL: &str = "docs/systems/arangodb.md";
+const MANUAL: &str = "docs/studies/arangodb.md";
 pub(crate) const BUG_TABLE: &str = "results/reference/arangodb-bugs.csv";
 
 pub(crate) fn update_faults(mode: Mode) -> Result<(), String> {

@@ -1,4 +1,4 @@
-//! The table of `docs/guides/fail-over-safely.md`: the contestants of `compare/fencing`.
+//! The table of `docs/studies/fail-over-safely.md`: the contestants of `compare/fencing`.
 
 use std::ops::RangeInclusive;
 
@@ -22,7 +22,7 @@ const CLIENT_DELAY_S: f64 = 0.5;
 pub(crate) fn update(mode: Mode) -> Result<(), String> {
     let contestants = shipped::contestants("compare/fencing", &[]);
     let rows = parallel::map(&contestants, &measure_row);
-    let page = "docs/guides/fail-over-safely.md";
+    let page = "docs/studies/fail-over-safely.md";
     mode.rows(page, "| fault | fencing |", &rows.concat())
 }
 

@@ -1,4 +1,4 @@
-//! The table of faults in `docs/systems/zookeeper.md`.
+//! The table of faults in `docs/studies/zookeeper.md`.
 
 use std::ops::RangeInclusive;
 
@@ -12,7 +12,7 @@ use crate::support::golden::Mode;
 use crate::support::{parallel, shipped};
 
 pub(crate) fn update_faults(mode: Mode) -> Result<(), String> {
-    let page = "docs/systems/zookeeper.md";
+    let page = "docs/studies/zookeeper.md";
     mode.rows(page, "| scenario | fault |", &check_faults(200))
 }
 

@@ -2,7 +2,7 @@
 //!
 //! [`check_workload`] checks a history for a [`WorkloadModel`]. Its [`WorkloadReport`] has one
 //! example of each [`WorkloadAnomaly`] in the history. Sets and counters need only be eventually
-//! consistent, so stale reads are legal. `docs/programs/workloads.md` lists the differences from
+//! consistent, so stale reads are legal. `docs/reference/programs/workloads.md` lists the differences from
 //! Maelstrom's checkers.
 
 mod alias;

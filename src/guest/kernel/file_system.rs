@@ -1,7 +1,7 @@
 //! Knows which changes of files are durable, as ext4 with `data=ordered` has it.
 //!
 //! Changes of names and sizes form one journal, which becomes durable in order. The data of each file
-//! waits in the page cache. `docs/servers/model.md` states the rules.
+//! waits in the page cache. `docs/reference/servers/model.md` states the rules.
 //!
 //! Sources: Pillai et al., "All File Systems Are Not Created Equal", OSDI 2014; Rebello et al., "Can
 //! Applications Recover from fsync Failures?", ATC 2020; `Documentation/admin-guide/ext4.rst` of Linux.

@@ -11,7 +11,7 @@
 //!
 //! Clustering and AP follow `as/src/fabric` and `as/src/transaction` of
 //! github.com/aerospike/aerospike-server (8.1). The code of SC is not public, so SC follows the
-//! documented rules. `docs/systems/aerospike.md` lists the differences.
+//! documented rules. `docs/studies/aerospike.md` lists the differences.
 
 mod admin;
 mod backup;

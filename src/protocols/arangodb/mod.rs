@@ -1,7 +1,7 @@
 //! An ArangoDB cluster: coordinators, the Agency, DB servers, asynchronous secondaries and a
 //! scheduler.
 //!
-//! `docs/systems/arangodb.md` describes the model and its limits. Paths such as
+//! `docs/studies/arangodb.md` describes the model and its limits. Paths such as
 //! `Agency/FailedLeader.cpp` in comments are files below `arangod/` in
 //! <https://github.com/arangodb/arangodb>.
 //!

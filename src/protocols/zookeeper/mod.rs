@@ -2,7 +2,7 @@
 //!
 //! The model follows the source of the server where it differs from the paper (Junqueira, Reed and
 //! Serafini, *Zab: High-performance broadcast for primary-backup systems*, DSN 2011). Names in
-//! brackets are those of its Java classes. `docs/systems/zookeeper.md` lists the differences.
+//! brackets are those of its Java classes. `docs/studies/zookeeper.md` lists the differences.
 //!
 //! | part | files |
 //! |---|---|

@@ -4,7 +4,7 @@ use super::{FigureRows, OutputTable, rows};
 
 pub(super) const TABLES: &[OutputTable] = &[
     OutputTable {
-        page: "docs/histories.md",
+        page: "docs/reference/histories.md",
         name: "events",
         heading: &["field", "in JSON Lines", "meaning"],
         figures: FigureRows::None,
@@ -28,7 +28,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/histories.md",
+        page: "docs/reference/histories.md",
         name: "measures of staleness",
         heading: &["measure", "meaning"],
         figures: FigureRows::None,
@@ -46,7 +46,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/histories.md",
+        page: "docs/reference/histories.md",
         name: "results of a check",
         heading: &["field of `--json`", "content"],
         figures: FigureRows::None,
@@ -84,7 +84,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/histories.md",
+        page: "docs/reference/histories.md",
         name: "transactions",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -108,7 +108,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/histories.md",
+        page: "docs/reference/histories.md",
         name: "workloads",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -124,7 +124,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/histories.md",
+        page: "docs/reference/histories.md",
         name: "staleness",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -144,7 +144,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/histories.md",
+        page: "docs/reference/histories.md",
         name: "durability",
         heading: &["field", "content"],
         figures: FigureRows::None,

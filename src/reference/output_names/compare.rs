@@ -4,7 +4,7 @@ use super::{FigureRows, OutputTable, rows};
 
 pub(super) const TABLES: &[OutputTable] = &[
     OutputTable {
-        page: "docs/compare.md",
+        page: "docs/reference/compare.md",
         name: "measures",
         heading: &["measure", "meaning"],
         figures: FigureRows::None,
@@ -23,7 +23,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// [lost writes and dirty reads](results.md#losses-and-outages)
             ["lost_writes", "losses_dirty_reads"];
             /// percentage of the runs with [two
-            /// writers](systems/zookeeper-failover.md#demotion-and-fencing). Only comparisons with
+            /// writers](../studies/zookeeper-failover.md#demotion-and-fencing). Only comparisons with
             /// `zookeeper-failover` have it
             ["two_writers_share", "two writers"] as "{}, in text {}";
             /// longest [outage](results.md#losses-and-outages) of a shard, or of the whole cluster
@@ -56,7 +56,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/compare.md",
+        page: "docs/reference/compare.md",
         name: "files of a comparison",
         heading: &["file", "content"],
         figures: FigureRows::None,
@@ -88,7 +88,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/compare.md",
+        page: "docs/reference/compare.md",
         name: "compare.json",
         heading: &["field or column", "content"],
         figures: FigureRows::None,

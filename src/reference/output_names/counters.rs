@@ -4,7 +4,7 @@ use super::{FigureRows, OutputTable, rows};
 
 pub(super) const TABLES: &[OutputTable] = &[
     OutputTable {
-        page: "docs/systems/two-phase-commit.md",
+        page: "docs/studies/two-phase-commit.md",
         name: "counters",
         heading: &["counter", "content"],
         figures: FigureRows::None,
@@ -32,7 +32,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/systems/zookeeper.md",
+        page: "docs/studies/zookeeper.md",
         name: "counters",
         heading: &["counter", "content"],
         figures: FigureRows::None,
@@ -46,7 +46,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/systems/zookeeper-recipes.md",
+        page: "docs/studies/zookeeper-recipes.md",
         name: "counters",
         heading: &["counter", "counts"],
         figures: FigureRows::None,
@@ -69,7 +69,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/systems/zookeeper-failover.md",
+        page: "docs/studies/zookeeper-failover.md",
         name: "counters",
         heading: &["counter", "meaning"],
         figures: FigureRows::None,
@@ -83,7 +83,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/systems/sharded.md",
+        page: "docs/studies/sharded.md",
         name: "counters",
         heading: &["counter", "meaning"],
         figures: FigureRows::None,
@@ -101,12 +101,12 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/systems/arangodb.md",
+        page: "docs/studies/arangodb.md",
         name: "counters",
         heading: &["counter", "meaning"],
         figures: FigureRows::None,
         rows: rows! {
-            /// the [lost writes](../results.md#lost-writes) of the run, under an older name
+            /// the [lost writes](../reference/results.md#lost-writes) of the run, under an older name
             ["acknowledged_writes_lost"];
             /// outages of a shard that last 2 s or more, and the longest outage
             ["shard_outages", "longest_shard_outage_ms"];
@@ -144,7 +144,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/systems/aerospike.md",
+        page: "docs/studies/aerospike.md",
         name: "counters",
         heading: &["counter", "meaning"],
         figures: FigureRows::None,
@@ -172,7 +172,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["max_migration_ms"];
             /// transactions that asked duplicates, and forwarded requests
             ["duplicate_resolutions", "requests_proxied"];
-            /// the [lost writes](../results.md#lost-writes) of the run, under an older name
+            /// the [lost writes](../reference/results.md#lost-writes) of the run, under an older name
             ["writes_discarded"];
             /// in SC, records that returned to an earlier version after `revive`
             ["records_rolled_back"];

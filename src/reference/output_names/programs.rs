@@ -4,7 +4,7 @@ use super::{FigureRows, OutputTable, rows};
 
 pub(super) const TABLES: &[OutputTable] = &[
     OutputTable {
-        page: "docs/programs/maelstrom.md",
+        page: "docs/reference/programs/maelstrom.md",
         name: "program",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -29,7 +29,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/programs/maelstrom.md",
+        page: "docs/reference/programs/maelstrom.md",
         name: "counters",
         heading: &["counter", "meaning"],
         figures: FigureRows::None,
@@ -40,12 +40,12 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["median_stable_latency_ms", "max_stable_latency_ms"];
             /// responses of a program that the workload does not allow
             ["malformed_responses"];
-            /// with [servers](../servers.md): the restarts of processes that have failed
+            /// with [servers](../../tutorials/server.md): the restarts of processes that have failed
             ["process_restarts"];
         },
     },
     OutputTable {
-        page: "docs/programs/workloads.md",
+        page: "docs/reference/programs/workloads.md",
         name: "figures",
         heading: &["figure", "workloads", "meaning"],
         figures: FigureRows::None,

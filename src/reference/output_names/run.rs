@@ -7,7 +7,7 @@ use crate::report::figures::FigureGroup::{
 
 pub(super) const TABLES: &[OutputTable] = &[
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "files of a run",
         heading: &["file", "content"],
         figures: FigureRows::None,
@@ -36,7 +36,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "results.json",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -112,7 +112,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "protocol events",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -133,7 +133,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "election",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -153,14 +153,14 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "losses",
         heading: &["field of `losses`", "column", "content"],
         figures: FigureRows::Of(&[Losses]),
         rows: &[],
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "outages",
         heading: &["field of `outages`", "column", "content"],
         figures: FigureRows::Of(&[Outages]),
@@ -176,28 +176,28 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "outages of operations",
         heading: &["field of writes and reads", "columns", "content"],
         figures: FigureRows::Of(&[WriteOutages, ReadOutages]),
         rows: &[],
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "partial outages",
         heading: &["field of key and client", "columns", "content"],
         figures: FigureRows::Of(&[KeyOutage, ClientOutage]),
         rows: &[],
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "measures",
         heading: &["measure", "field", "content"],
         figures: FigureRows::Measures,
         rows: &[],
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "text output",
         heading: &["text", "meaning"],
         figures: FigureRows::None,
@@ -237,7 +237,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "ops.csv",
         heading: &["column", "content"],
         figures: FigureRows::None,
@@ -257,7 +257,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/latency-parts.md",
+        page: "docs/reference/latency-parts.md",
         name: "latency-parts.csv",
         heading: &["column", "content"],
         figures: FigureRows::None,
@@ -277,7 +277,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "trace.jsonl",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -295,7 +295,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/results.md",
+        page: "docs/reference/results.md",
         name: "kinds of event",
         heading: &["kind", "event"],
         figures: FigureRows::None,

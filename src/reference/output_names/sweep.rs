@@ -4,7 +4,7 @@ use super::{FigureRows, OutputTable, rows};
 
 pub(super) const TABLES: &[OutputTable] = &[
     OutputTable {
-        page: "docs/sweeps.md",
+        page: "docs/reference/sweeps.md",
         name: "files of a sweep",
         heading: &["file", "content"],
         figures: FigureRows::None,
@@ -20,7 +20,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/sweeps.md",
+        page: "docs/reference/sweeps.md",
         name: "sweep.csv",
         heading: &["columns", "content"],
         figures: FigureRows::None,
@@ -66,7 +66,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/sweeps.md",
+        page: "docs/reference/sweeps.md",
         name: "sweep.json",
         heading: &["field", "content"],
         figures: FigureRows::None,
@@ -129,7 +129,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         },
     },
     OutputTable {
-        page: "docs/sweeps.md",
+        page: "docs/reference/sweeps.md",
         name: "elections",
         heading: &["field", "content"],
         figures: FigureRows::None,

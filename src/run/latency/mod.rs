@@ -1,5 +1,5 @@
 //! Splits the latency of each operation into network, disk, queue and timer along its critical
-//! path. `docs/latency-parts.md` describes the method and its limits.
+//! path. `docs/reference/latency-parts.md` describes the method and its limits.
 //!
 //! * `parts.rs` has the results of one run, and `pool.rs` their means over many runs.
 //! * `tracker.rs` turns the details of a run into `steps.rs`: runs of handlers, each with its cause.

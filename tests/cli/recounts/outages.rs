@@ -1,5 +1,5 @@
 //! Recounts outages by the rules in "Outages" and "Outages of keys and clients" of
-//! `docs/results.md`. The numbers of rules refer to the list there.
+//! `docs/reference/results.md`. The numbers of rules refer to the list there.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

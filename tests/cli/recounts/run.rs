@@ -1,4 +1,4 @@
-//! Recounts the figures of one run, as `docs/results.md` and `docs/compare.md` define them.
+//! Recounts the figures of one run, as `docs/reference/results.md` and `docs/reference/compare.md` define them.
 
 use serde_json::Value;
 

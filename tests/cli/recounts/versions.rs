@@ -1,5 +1,5 @@
-//! Recounts the measures `durability` and `staleness` of registers, as `docs/results.md` and
-//! `docs/histories.md` define them.
+//! Recounts the measures `durability` and `staleness` of registers, as `docs/reference/results.md` and
+//! `docs/reference/histories.md` define them.
 
 use serde_json::Value;
 

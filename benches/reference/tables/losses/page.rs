@@ -1,4 +1,4 @@
-//! Generates the tables of `docs/losses.md` from the rows.
+//! Generates the tables of `docs/studies/losses.md` from the rows.
 
 use super::cells::{FAULTS, FORMS};
 use super::row::Row;
@@ -16,7 +16,7 @@ type FormatCell = fn(&Row) -> String;
 /// Compares or writes the tables of the page.
 pub(crate) fn update(mode: Mode, rows: &[Row]) -> Result<(), String> {
     let [begin, end] = MARKERS;
-    mode.block("docs/losses.md", begin, end, &tables(rows))
+    mode.block("docs/studies/losses.md", begin, end, &tables(rows))
 }
 
 /// The tables, each with its heading.

@@ -1,4 +1,4 @@
-//! Real servers, which talk over TCP and keep files. `docs/servers.md` describes them.
+//! Real servers, which talk over TCP and keep files. `docs/tutorials/server.md` describes them.
 //!
 //! * `node` connects a [`Host`](crate::guest::Host) to the simulator, and supervises its processes.
 //!   `templates` turns the settings into its commands and files.
