@@ -11,6 +11,7 @@ use crate::base::SimTime;
 use crate::base::long_text::is_terminal_control;
 use crate::check::Verdict;
 use crate::report::palette::{FAINT, HEADING, is_invisible_control_character, style_text};
+use crate::report::wrap::DEFAULT_WIDTH;
 use crate::scenario::{ExpectedVerdict, NO_VIOLATION};
 
 #[derive(Clone, Copy, Debug, Args)]
@@ -163,6 +164,15 @@ pub(super) fn print_help_or_usage_error(message: &clap::Error) -> ExitCode {
 }
 
 impl CommandContext<'_> {
+    /// Scripts search the quiet and the verbose text, so those keep each message on one line.
+    pub(super) fn text_width(&self) -> usize {
+        if self.verbose || self.quiet {
+            usize::MAX
+        } else {
+            self.terminal_width.unwrap_or(DEFAULT_WIDTH)
+        }
+    }
+
     pub(super) fn write_verdict_and_paths(
         &mut self,
         summary_line: &str,
@@ -173,7 +183,10 @@ impl CommandContext<'_> {
         let is_quiet = self.quiet;
         let out = self.choose_output_stream();
         if !is_quiet {
-            writeln!(out, "\n{}\n", style_text(HEADING, summary_line))?;
+            writeln!(out)?;
+        }
+        if !is_quiet && !summary_line.is_empty() {
+            writeln!(out, "{}\n", style_text(HEADING, summary_line))?;
         }
 
         let verdict = style_text(code.choose_verdict_color(), verdict);

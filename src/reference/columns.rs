@@ -1,7 +1,8 @@
 //! Formats tables for the terminal.
 
-pub(super) const MAX_WIDTH: usize = 100;
-const MIN_LAST_WIDTH: usize = 30;
+use crate::report::wrap::{DEFAULT_WIDTH, wrap_last_column};
+
+pub(super) const MAX_WIDTH: usize = DEFAULT_WIDTH;
 
 #[doc(hidden)]
 pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: usize) -> String {
@@ -30,13 +31,9 @@ pub fn align_columns(rows: &[Vec<impl AsRef<str>>], indent: usize, max_width: us
                 .map(|(cell, width)| format!("{:<width$}  ", cell.as_ref())),
         );
 
-        let column = start.chars().count();
-        let width = max_width.saturating_sub(column).max(MIN_LAST_WIDTH);
-        for line in wrap_text(last.as_ref(), width) {
-            text += format!("{start}{line}").trim_end();
-            text.push('\n');
-            start = " ".repeat(column);
-        }
+        let words: Vec<&str> = last.as_ref().split_whitespace().collect();
+        text += &wrap_last_column(&start, &words.join(" "), max_width);
+        text.push('\n');
     }
 
     text
@@ -52,21 +49,6 @@ pub(super) fn shorten_text_to_line(text: &str) -> String {
     }
     let kept: String = text.chars().take(MAX_WIDTH - 1).collect();
     format!("{}…", kept.trim_end())
-}
-
-fn wrap_text(text: &str, width: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split_whitespace() {
-        match lines.last_mut() {
-            Some(row) if row.is_empty() => row.push_str(word),
-            Some(row) if row.chars().count() + 1 + word.chars().count() <= width => {
-                row.extend([" ", word]);
-            }
-            _ => lines.push(word.to_owned()),
-        }
-    }
-
-    lines
 }
 
 #[cfg(test)]

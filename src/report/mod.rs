@@ -30,6 +30,7 @@ pub mod summary_line;
 mod table;
 mod timeline;
 pub(crate) mod workload_check;
+pub(crate) mod wrap;
 
 pub(crate) use figure_statistics::FigureStatistics;
 pub use files::{

@@ -144,6 +144,12 @@ impl Ended {
         self
     }
 
+    /// Stdout with one space between words, so that a test finds a sentence in wrapped lines.
+    pub fn unwrapped(&self) -> String {
+        let words: Vec<&str> = self.out.split_whitespace().collect();
+        words.join(" ")
+    }
+
     /// The first word of each line after the last empty line, such as `verdict`.
     pub fn closing(&self) -> Vec<&str> {
         let lines: Vec<&str> = self.out.lines().collect();
