@@ -7,20 +7,20 @@
 //! # Run a scenario
 //!
 //! ```
-//! use atropos::{base::Seed, check::Verdict, registry, scenario};
+//! use atropos::{check::Verdict, prelude::*};
 //!
-//! let text = br#"
+//! let registry = Registry::builtin();
+//! let scenario = registry.parse(r#"
 //!     edition = 2
 //!     protocol = "raft"
 //!     duration = "5s"
 //!     faults = [{ kind = "crash", target = "leader", at = "2s", for = "1s" }]
-//! "#;
-//! let source = scenario::Source { path: "crash.toml", name: "crash".into(), text };
-//! let scenario = scenario::read(source, &registry::specs())?;
-//! let outcome = registry::run(&scenario, Seed(7), &mut ());
+//! "#)?;
+//!
+//! let outcome = registry.run(&scenario, Seed(7), &mut ());
 //! assert_eq!(outcome.verdict, Verdict::Valid);
 //! assert_eq!(outcome.counters.crashes, 1);
-//! # Ok::<(), scenario::Diagnostics>(())
+//! # Ok::<(), atropos::scenario::Diagnostics>(())
 //! ```
 //!
 //! # Test your own protocol
@@ -29,7 +29,7 @@
 //! value is on the disk, so a crash can lose acknowledged writes:
 //!
 //! ```
-//! use atropos::{check::Verdict, prelude::*, scenario::{Source, read}};
+//! use atropos::{check::Verdict, prelude::*};
 //!
 //! protocol! {
 //!     /// A register on one node.
@@ -75,8 +75,7 @@
 //!         "protocol = 'register'\nnodes = 1\nduration = '5s'\nbugs = [{bugs}]\nclients = {{ count = 1, cas = 0, keys = 1 }}
 //!         disk.sync = '20ms'\nfaults = [{{ kind = 'crash', target = 0, every = '500ms', for = '100ms' }}]"
 //!     );
-//!     let source = Source { path: "register.toml", name: "register".into(), text: text.as_bytes() };
-//!     let scenario = read(source, &registry.specs())?;
+//!     let scenario = registry.parse(&text)?;
 //!     registry.sweep(&scenario, 0..3, |outcome| assert_eq!(outcome.verdict, expected));
 //! }
 //! # Ok::<(), atropos::scenario::Diagnostics>(())
@@ -86,8 +85,7 @@
 //! the messages between nodes.
 //!
 //! A program that calls `atropos::cli::run(&registry)` in `main` has all commands of atropos.
-//! `docs/tutorials/own-protocol.md` explains the command `atropos new --protocol`, which creates such a
-//! program.
+//! `docs/tutorials/own-protocol.md` begins with such a program.
 //!
 //! # Simulate without scenarios
 //!
@@ -132,6 +130,11 @@
 //! assert_eq!(world.process(NodeId(0)).unwrap().seen, 30);
 //! ```
 //!
+//! Settings have constructors with defaults, such as `WorkloadConfig::default`, `OpenLoop::new`,
+//! `Fault::new` and `When::repeat_every`. Override single fields, as in
+//! `WorkloadConfig { clients: 3, ..WorkloadConfig::default() }`. In new programs, prefer
+//! `Simulation`, `Protocol` and `TargetedMessageFault` to `Setup`, `ProtocolSpec` and `MessageFault`.
+//!
 //! # Cargo features
 //!
 //! Each built-in protocol has a feature of its name. These are on by default. A program that tests
@@ -142,10 +145,18 @@
 //! | `protocols` | `raft`, `paxos`, `multi-paxos`, `primary-secondary`, `abd`, `sharded` and `two-phase-commit` |
 //! | `databases` | the models `arangodb`, `aerospike`, `zookeeper` and `zookeeper-failover` |
 //! | `program` | nodes in Python, JavaScript and other languages |
+//! | `servers` | real servers, such as etcd; it includes `program` |
 //! | `wasm` | nodes in WebAssembly, such as Go programs; off by default |
 //!
+//! A protocol also enables those that it is made of:
+//!
+//! * `primary-secondary` and `arangodb` enable `raft`, for their supervisors or their Agency.
+//! * `two-phase-commit` enables `raft` and `multi-paxos`, and `sharded` also `primary-secondary`.
+//! * `zookeeper-failover` enables `primary-secondary` and `zookeeper`.
+//!
 //! [`Registry::builtin`](registry::Registry::builtin) contains the enabled protocols, and
-//! [`Registry::empty`](registry::Registry::empty) contains none.
+//! [`Registry::empty`](registry::Registry::empty) contains none. `list scenarios` omits the shipped
+//! scenarios of missing protocols.
 //!
 //! Items without a page in this documentation are internals of the command line.
 //! `ARCHITECTURE.md` describes the modules.

@@ -11,6 +11,8 @@ pub use crate::base::{
     ClientId, DiskError, Draw, JournalId, NodeId, Seed, SimDuration, SimTime, Ticket,
 };
 pub use crate::check::{Effect, Model, ModelName};
+// Many protocols have a type `Value`, and a name from two glob imports would be ambiguous.
+pub use crate::history::Value as HistoryValue;
 pub use crate::monitor::{Evidence, Monitor, Observations, Origin, Violations};
 pub use crate::process::{
     AbstractState, Boot, BootKind, Client, ClientContext, ClientTimer, Context, FinalState,

@@ -12,7 +12,8 @@ use super::warnings::{print_advice, print_warning};
 use super::{CommandError, Result};
 use crate::base::decode_text;
 use crate::base::keys::ProgramFile;
-use crate::registry::explain_missing_protocol;
+use crate::protocols::FEATURES;
+use crate::registry::{Registry, explain_missing_protocol};
 use crate::scenario::toml_strings::replace_strings;
 use crate::scenario::{
     Contestant, ContestantSelection, Diagnostics, Opened, ProtocolSpec, Reader, Scenario, Source,
@@ -27,6 +28,30 @@ const MAX_BYTES: u64 = 64 << 20;
 /// An executable with debug information easily exceeds the limit for other files.
 const MAX_EXECUTABLE_BYTES: u64 = 2 << 30;
 
+impl Registry {
+    /// Reads a scenario from TOML text, as if it were a file `scenario.toml` in the working
+    /// directory. It can name shipped scenarios and latency tables, as in
+    /// `extends = "profile/etcd"`. See the [example](crate#run-a-scenario).
+    ///
+    /// The function prints nothing: [`Scenario::warnings`] has the settings without an effect.
+    ///
+    /// # Errors
+    /// Returns all errors of the scenario. A comparison needs [`Reader::read_all`].
+    pub fn parse(&self, text: &str) -> Result<Scenario, Diagnostics> {
+        let protocols = self.specs();
+        let source = Source {
+            path: "scenario.toml",
+            name: "scenario".to_owned(),
+            text: text.as_bytes(),
+        };
+
+        create_reader(&protocols)
+            .opener(&open_referenced_file)
+            .read(source)
+            .map_err(|errors| explain_missing_protocols(errors, &protocols))
+    }
+}
+
 pub(super) fn load_scenario(
     protocols: &[ProtocolSpec],
     argument: &str,
@@ -39,7 +64,9 @@ fn create_reader(protocols: &[ProtocolSpec]) -> Reader<'_> {
     let is_shipped = |path: &str, text: &str| {
         find_shipped_file_content(Path::new(path)) == Some(text.as_bytes())
     };
-    Reader::new(protocols).with_shipped_scenarios(is_shipped)
+    Reader::new(protocols)
+        .with_builtin_names(FEATURES)
+        .with_shipped_scenarios(is_shipped)
 }
 
 /// The files that a scenario refers to, by the names that it uses for them.
@@ -56,8 +83,7 @@ pub(super) fn load_scenario_and_files(
     Ok((scenario, files))
 }
 
-/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if the file has no
-/// contestants.
+/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if no contestant runs it.
 fn read_scenario_and_files(
     protocols: &[ProtocolSpec],
     argument: &str,
@@ -263,10 +289,13 @@ fn read_scenario_text<T>(
         name,
         text,
     };
-    reader(source).map_err(|mut diagnostics| {
-        diagnostics.replace_help(&|text| explain_missing_protocol(protocols, text));
-        CommandError::Scenario(diagnostics)
-    })
+    reader(source)
+        .map_err(|errors| CommandError::Scenario(explain_missing_protocols(errors, protocols)))
+}
+
+fn explain_missing_protocols(mut errors: Diagnostics, protocols: &[ProtocolSpec]) -> Diagnostics {
+    errors.replace_help(&|text| explain_missing_protocol(protocols, text));
+    errors
 }
 
 /// Returns the text of the scenario file, with file paths that are valid in the folder `dir`.
@@ -280,7 +309,7 @@ pub(super) fn rewrite_relative_paths(
     let references = RefCell::new(Vec::new());
     let open = |base: &str, from: &str| {
         let opened = open_referenced_file(base, from)?;
-        if from == shown && find_named_base(base, from).is_none() {
+        if from == shown && find_shipped_path(base, from).is_none() {
             references
                 .borrow_mut()
                 .push((base.to_owned(), opened.path.clone()));
@@ -443,7 +472,7 @@ pub(super) fn find_scenarios_folder(argument: &str) -> Option<PathBuf> {
 }
 
 pub(super) fn open_referenced_file(base: &str, from: &str) -> Result<Opened, String> {
-    let path = find_named_base(base, from).unwrap_or_else(|| join_to_folder(base, from));
+    let path = find_shipped_path(base, from).unwrap_or_else(|| find_own_path(base, from));
 
     // A read from a pipe could block forever.
     if fs::metadata(&path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir()) {
@@ -458,7 +487,13 @@ pub(super) fn open_referenced_file(base: &str, from: &str) -> Result<Opened, Str
             let similar = find_similar_file(&path, Some(Path::new(from)));
             let guess = similar.map(|name| Path::new(base).with_file_name(name));
             let guess = guess.or_else(|| find_similar_shipped_name(base).map(PathBuf::from));
-            format_missing_file_error(guess.as_deref())
+            let guess = guess.or_else(|| find_similar_table(base).map(PathBuf::from));
+
+            let mut message = format_missing_file_error(guess.as_deref());
+            if guess.is_none() && base.starts_with("wan/") {
+                message.push_str("; `atropos list latencies` shows the shipped tables");
+            }
+            message
         })?,
     };
 
@@ -473,11 +508,27 @@ fn join_to_folder(base: &str, from: &str) -> PathBuf {
     normalize_path(&folder.join(base))
 }
 
-/// Returns the path of a shipped scenario such as `profile/etcd`, unless a file has that name.
-fn find_named_base(base: &str, from: &str) -> Option<PathBuf> {
-    let file = format!("{base}.toml");
-    let is_name = SHIPPED_FILES.contains_key(&file) && !join_to_folder(base, from).is_file();
+/// `wan/gcp` and `wan/gcp.csv` are the same name, so a file of the user replaces both.
+fn find_own_path(name: &str, from: &str) -> PathBuf {
+    let path = join_to_folder(name, from);
+
+    match find_file_of_table(name) {
+        Some(file) if !path.is_file() => join_to_folder(&file, from),
+        _ => path,
+    }
+}
+
+/// Returns the path of a shipped scenario such as `profile/etcd`, or of a shipped table such as
+/// `wan/gcp`, unless a file has that name.
+fn find_shipped_path(name: &str, from: &str) -> Option<PathBuf> {
+    let file = find_file_of_table(name).unwrap_or_else(|| format!("{name}.toml"));
+    let is_name = SHIPPED_FILES.contains_key(&file) && !find_own_path(name, from).is_file();
     is_name.then(|| Path::new(SCENARIOS_FOLDER).join(file))
+}
+
+fn find_file_of_table(name: &str) -> Option<String> {
+    let file = format!("{}.csv", name.strip_suffix(".csv").unwrap_or(name));
+    SHIPPED_FILES.contains_key(&file).then_some(file)
 }
 
 /// For `etcd`, `profiles/etcd` and `profile/etcd.toml`, returns `profile/etcd`.
@@ -489,6 +540,18 @@ fn find_similar_shipped_name(base: &str) -> Option<&'static str> {
     let same = names.iter().find(|name| [stem, &profile].contains(name));
     same.copied()
         .or_else(|| find_name_within_two_edits(stem, &names))
+}
+
+/// For `aws.csv`, `../wan/aws` and `wan/aws-2021-02-31`, returns `wan/aws-2021-02-13`.
+fn find_similar_table(name: &str) -> Option<&'static str> {
+    let file = Path::new(name).file_name()?.to_str()?;
+    let written = file.strip_suffix(".csv").unwrap_or(file);
+
+    list_shipped_tables().map(|(table, _)| table).find(|table| {
+        let stem = table.rsplit('/').next().unwrap_or(table);
+        let has_same_cloud = stem.split('-').next() == written.split('-').next();
+        has_same_cloud || find_name_within_two_edits(written, &[stem]).is_some()
+    })
 }
 
 fn normalize_path(path: &Path) -> PathBuf {
@@ -703,6 +766,13 @@ fn list_shipped_scenarios(folder: &str) -> impl Iterator<Item = &'static str> {
             .is_some_and(|rest| rest.starts_with('/'))
     };
     names.filter(move |name| folder.is_empty() || is_below(name))
+}
+
+/// Lists the name of each shipped latency table, such as `wan/gcp`, and its content.
+pub(super) fn list_shipped_tables() -> impl Iterator<Item = (&'static str, &'static [u8])> {
+    SHIPPED_FILES
+        .iter()
+        .filter_map(|(file, content)| Some((file.strip_suffix(".csv")?, content.as_slice())))
 }
 
 /// The path `/home/scenarios/raft/storm.toml` becomes `raft/storm.toml`.

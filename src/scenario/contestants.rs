@@ -8,6 +8,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::decode::{Decoder, Span, Value, describe_value};
 use super::diagnostics::quote_input;
+use super::other_protocols::remove_replaced_contestants;
 use super::syntax::merge_tables;
 use super::table_lists::{reject_shared_keys, take_table_list};
 use super::variants::remove_section_of_variants;
@@ -35,13 +36,13 @@ pub enum ContestantSelection<'a> {
     All,
     /// A list such as `raft,paxos` replaces the contestants of the file.
     Protocols(&'a str),
-    /// `FILE#raft` selects the `[[contestant]]` table `raft`. In a file without `[[contestant]]`
-    /// tables, `FILE#raft` selects the protocol `raft`.
+    /// `FILE#raft` selects the `[[contestant]]` table `raft`. If no contestant has this name or
+    /// runs this protocol, `FILE#raft` selects the protocol `raft`.
     Named(&'a str),
 }
 
 /// The name and the content of each `[[contestant]]` table.
-type ContestantTables<'a> = Vec<(String, DeTable<'a>)>;
+pub(super) type ContestantTables<'a> = Vec<(String, DeTable<'a>)>;
 
 impl Reader<'_> {
     /// Reads the selected contestants of a file.
@@ -67,9 +68,9 @@ impl Reader<'_> {
         // If the command line selects the protocols, the file can contain sections of all
         // protocols.
         let ignored = if selection == ContestantSelection::All {
-            &[][..]
+            Vec::new()
         } else {
-            self.protocols
+            self.list_protocol_names()
         };
         let start = sources.last_file().start;
         let mut contestants = Vec::new();
@@ -81,10 +82,19 @@ impl Reader<'_> {
 
         while index < count {
             let mut name = None;
-            let (scenario, found, unused) =
-                self.decode_files(&mut sources, &source.name, |root, problems| {
+            let mut left_out = Vec::new();
+            let (scenario, found, mut unused) =
+                self.decode_files(&mut sources, &source.name, |root, sources, problems| {
+                    if selection == ContestantSelection::All {
+                        remove_replaced_contestants(root, sources);
+                    }
+
                     let (mut all, names) =
-                        select_compared_scenarios(root, selection, start, problems);
+                        select_compared_scenarios(root, selection, self.protocols, start, problems);
+                    if selection == ContestantSelection::All {
+                        left_out = self.remove_missing_contestants(&mut all, sources);
+                    }
+
                     if let ContestantSelection::Named(name) = selection {
                         has_rivals = all.len() > 1;
                         match all.iter().position(|(known, _)| known == name) {
@@ -101,11 +111,12 @@ impl Reader<'_> {
                     }
 
                     let protocols = list_protocols(root, &all);
-                    name = merge_contestant_into_scenario(root, all, index, ignored);
+                    name = merge_contestant_into_scenario(root, all, index, &ignored);
                     (names, name.clone(), protocols)
                 });
 
             problems.extend(found);
+            unused.extend(left_out);
             warnings.push(unused);
             if let Some(mut scenario) = scenario {
                 if let Some(name) = &name {
@@ -225,7 +236,7 @@ impl Decoder<'_> {
     }
 }
 
-fn read_protocol_name<'t>(table: &'t DeTable<'_>) -> Option<&'t str> {
+pub(super) fn read_protocol_name<'t>(table: &'t DeTable<'_>) -> Option<&'t str> {
     table.get("protocol")?.get_ref().as_str()
 }
 
@@ -249,6 +260,7 @@ pub(super) fn remove_sections_of_rivals(root: &mut DeTable<'_>, protocols: &[Str
 fn select_compared_scenarios<'a>(
     root: &mut DeTable<'a>,
     selection: ContestantSelection<'_>,
+    protocols: &[ProtocolSpec],
     argument_start: usize,
     problems: &mut Vec<Diagnostic>,
 ) -> (ContestantTables<'a>, BTreeSet<String>) {
@@ -276,10 +288,23 @@ fn select_compared_scenarios<'a>(
             all
         }
         (ContestantSelection::Named(name), None) => parse_protocol_list(name, argument_start),
+        // This replays a protocol that `--protocols` has added to the comparison.
+        (ContestantSelection::Named(name), Some(in_file))
+            if protocols.iter().any(|protocol| protocol.name == name)
+                && !is_in_comparison(name, root, &in_file) =>
+        {
+            parse_protocol_list(name, argument_start)
+        }
         (_, in_file) => in_file.unwrap_or_default(),
     };
 
     (all, names)
+}
+
+/// Returns true if a contestant has this name, or runs a protocol of this name.
+fn is_in_comparison(name: &str, root: &DeTable<'_>, all: &ContestantTables<'_>) -> bool {
+    let is_name = all.iter().any(|(own, _)| own == name);
+    is_name || list_protocols(root, all).iter().any(|own| own == name)
 }
 
 fn read_contestants<'a>(
@@ -384,7 +409,7 @@ fn merge_contestant_into_scenario<'a>(
     root: &mut DeTable<'a>,
     mut all: ContestantTables<'a>,
     index: usize,
-    ignored: &[ProtocolSpec],
+    ignored: &[&str],
 ) -> Option<String> {
     if index >= all.len() {
         return None;
@@ -401,7 +426,7 @@ fn merge_contestant_into_scenario<'a>(
             unused_sections.push(section);
         }
     }
-    unused_sections.extend(ignored.iter().map(|spec| spec.name));
+    unused_sections.extend_from_slice(ignored);
 
     for section in unused_sections {
         if Some(section) != protocol.as_deref() {

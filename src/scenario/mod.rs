@@ -1,5 +1,6 @@
 //! Reads scenario files, and returns a validated [`Scenario`] or a list of all errors.
 //!
+//! * [`Registry::parse`](crate::registry::Registry::parse) is the shortest way to a scenario.
 //! * [`read`] reads a single file, given as a [`Source`]. [`Diagnostics`] has its errors.
 //! * [`Reader`] also applies `--set` values, opens base files, and reads the [`Contestant`]s of a
 //!   comparison.
@@ -15,6 +16,7 @@
 // 1. `sources` and `presets` load the files.
 // 2. `syntax` parses and merges the files.
 // 3. `overrides` and `contestants` apply `--set` options and `[[contestant]]` tables.
+//    `other_protocols` removes what base files have for protocols that do not run.
 // 4. `document` decodes all sections.
 // 5. `warnings` finds the settings that cannot have an effect, and `edition` those that depend on
 //    the edition.
@@ -37,6 +39,7 @@ mod faults;
 mod latency;
 mod node_settings;
 mod of_seed;
+mod other_protocols;
 mod overrides;
 pub(crate) mod pins;
 mod presets;

@@ -7,6 +7,7 @@ use toml::de::DeTable;
 
 use super::contestant_bases::ContestantBases;
 use super::decode::Decoder;
+use super::other_protocols::remove_replaced_contestants;
 use super::sources::{EXTENDS, ScenarioFiles, SourceFile};
 use super::syntax::{SyntaxErrors, merge_tables};
 use super::variants::{add_earlier_version, add_variants, take_variant_tables};
@@ -44,6 +45,8 @@ pub type FileOpener<'a> = &'a dyn Fn(&str, &str) -> Result<Opened, String>;
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {
     pub(super) protocols: &'a [ProtocolSpec],
+    /// All built-in protocols, whether or not `protocols` contains them.
+    pub(super) builtin_names: &'static [&'static str],
     overrides: &'a [String],
     /// The number of the last overrides that come from the option `--vary`.
     varied: usize,
@@ -66,6 +69,7 @@ impl<'a> Reader<'a> {
     pub fn new(protocols: &'a [ProtocolSpec]) -> Self {
         Reader {
             protocols,
+            builtin_names: &[],
             overrides: &[],
             varied: 0,
             open: &|_, _| Err("no other file can be opened here".to_owned()),
@@ -94,6 +98,14 @@ impl<'a> Reader<'a> {
         Reader { is_shipped, ..self }
     }
 
+    /// Lets the reader tell the section of a protocol that the program lacks from a misspelled one.
+    pub(crate) fn with_builtin_names(self, builtin_names: &'static [&'static str]) -> Self {
+        Reader {
+            builtin_names,
+            ..self
+        }
+    }
+
     /// Reads a single scenario. For a file with `[[contestant]]` tables, use [`Reader::read_all`].
     ///
     /// # Errors
@@ -107,7 +119,8 @@ impl<'a> Reader<'a> {
         let mut sources = self.load_files(&source)?;
         let mut contestants_at = None;
         let (scenario, problems, warnings) =
-            self.decode_files(&mut sources, &source.name, |root, _| {
+            self.decode_files(&mut sources, &source.name, |root, sources, _| {
+                remove_replaced_contestants(root, sources);
                 contestants_at = root
                     .remove_entry(contestants::KEY)
                     .map(|(key, _)| key.span());
@@ -151,6 +164,7 @@ impl<'a> Reader<'a> {
         name: &str,
         select: impl FnOnce(
             &mut DeTable<'_>,
+            &ScenarioFiles,
             &mut Vec<Diagnostic>,
         ) -> (BTreeSet<String>, Option<String>, Vec<String>),
     ) -> (Option<Scenario>, Vec<Diagnostic>, Warnings) {
@@ -194,7 +208,7 @@ impl<'a> Reader<'a> {
 
         root.remove(EXTENDS);
         bases.add_protocols_to_contestants(&mut root);
-        let (names, contestant, protocols) = select(&mut root, &mut problems);
+        let (names, contestant, protocols) = select(&mut root, sources, &mut problems);
         bases.add_defaults(&mut root, &mut problems);
 
         // `--set` values also override the values of a contestant.
@@ -204,6 +218,8 @@ impl<'a> Reader<'a> {
 
         contestants::remove_sections_of_rivals(&mut root, &protocols);
         root.remove(contestants::KEY);
+        let ignored = self.remove_sections_of_other_protocols(&mut root, sources);
+
         let variants = take_variant_tables(&mut root, &mut problems);
         let decode = |root: &DeTable<'_>, problems| {
             let mut decoder = Decoder::new(root, self, sources);
@@ -240,6 +256,8 @@ impl<'a> Reader<'a> {
                 add_variants(decode(&root, Vec::new()), &root, &variants, &decode_earlier);
             decoded = add_earlier_version(decoded, earlier, version);
         }
+
+        decoded.warnings.extend(ignored);
 
         // If a base file is unreadable, the missing keys may be in that file.
         if let Some(error) = sources.chain_error.as_deref() {

@@ -42,6 +42,12 @@ impl Warnings {
         self.by_offset.entry(span.start).or_insert(warning);
     }
 
+    pub(super) fn extend(&mut self, warnings: Vec<Diagnostic>) {
+        for warning in warnings {
+            self.by_offset.entry(warning.span.start).or_insert(warning);
+        }
+    }
+
     /// Adds the warnings of a variant. A setting has an effect if it has one in any variant.
     pub(super) fn merge(&mut self, variant: Warnings) {
         for rejection in variant.rejections {

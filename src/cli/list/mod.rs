@@ -1,9 +1,12 @@
-//! `atropos list`: lists scenarios, protocols, bugs, faults, models, levels and checks.
+//! `atropos list`: lists scenarios, protocols, bugs, faults, models, levels, checks and latency tables.
 
 mod folders;
+mod latencies;
 mod scenarios;
 
 pub(super) use scenarios::find_scenario_description;
+
+use std::sync::LazyLock;
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
@@ -15,9 +18,9 @@ use crate::reference::{NameCategory, Reference, align_columns};
 /// List scenarios, protocols, bugs, faults, models, levels and checks
 #[derive(Debug, Args)]
 pub(super) struct ListArguments {
-    /// What to list [default: everything]
+    /// What to list [default: everything but latencies]
     #[arg(value_name = "WHAT")]
-    what: Option<NameCategory>,
+    what: Option<Subject>,
     /// List only the scenarios in this folder, such as raft or bugs/raft [default: on a terminal
     /// the folders, otherwise all scenarios]
     #[arg(value_name = "FOLDER")]
@@ -25,6 +28,32 @@ pub(super) struct ListArguments {
     /// Print one JSON object
     #[arg(long)]
     pub(super) json: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Subject {
+    Names(NameCategory),
+    Latencies,
+}
+
+impl ValueEnum for Subject {
+    fn value_variants<'a>() -> &'a [Self] {
+        static ALL: LazyLock<Vec<Subject>> = LazyLock::new(|| {
+            let names = NameCategory::ALL.into_iter().map(Subject::Names);
+            names.chain([Subject::Latencies]).collect()
+        });
+        &ALL
+    }
+
+    fn to_possible_value(&self) -> Option<PossibleValue> {
+        match self {
+            Subject::Names(category) => category.to_possible_value(),
+            Subject::Latencies => {
+                let help = "Shipped tables of latencies between cloud regions";
+                Some(PossibleValue::new("latencies").help(help))
+            }
+        }
+    }
 }
 
 impl ValueEnum for NameCategory {
@@ -46,16 +75,18 @@ pub(super) fn print_available_names(
     session: &mut CommandContext,
 ) -> Result<()> {
     if let Some(folder) = &args.folder
-        && args.what != Some(NameCategory::Scenarios)
+        && args.what != Some(Subject::Names(NameCategory::Scenarios))
     {
         let help = "only scenarios have folders, as in `atropos list scenarios bugs/raft`";
         return Err(format!("unexpected argument `{folder}`: {help}").into());
     }
 
     let reference = Reference::new(session.protocols.to_vec());
-    let requested = args
-        .what
-        .map_or(NameCategory::ALL.to_vec(), |what| vec![what]);
+    let requested = match args.what {
+        None => NameCategory::ALL.to_vec(),
+        Some(Subject::Names(category)) => vec![category],
+        Some(Subject::Latencies) => return latencies::print_latency_tables(args.json, session),
+    };
     let mut object = Map::new();
 
     for (i, what) in requested.into_iter().enumerate() {

@@ -539,3 +539,55 @@ fn list_with_one_name_needs_no_brackets_in_an_override() {
         .is_err()
     );
 }
+
+/// The program lacks `abd`.
+fn read_with_comparison_as_base(
+    text: &str,
+    selection: ContestantSelection<'_>,
+) -> Result<Vec<Contestant>, Diagnostics> {
+    let base =
+        "abd.resend_after = '1s'\ncontestant = [{ protocol = 'abd' }, { protocol = 'raft' }]";
+    let files = [("base.toml", base)];
+    let open = create_in_memory_file_opener(&files);
+
+    let text = format!("extends = 'base.toml'\n{text}");
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
+
+    Reader::new(&PROTOCOLS)
+        .with_builtin_names(&["raft", "abd"])
+        .opener(&open)
+        .read_all(source, selection)
+}
+
+#[test]
+fn only_inherited_missing_contestants_are_left_out() {
+    let all = read_with_comparison_as_base("", ContestantSelection::All).unwrap();
+    assert_eq!(all.len(), 1);
+    assert!(
+        all[0].scenario.warnings[0]
+            .message
+            .contains("`abd` is left out")
+    );
+
+    for (text, selection) in [
+        ("", ContestantSelection::Named("abd")),
+        ("", ContestantSelection::Protocols("abd,raft")),
+        (
+            "contestant = [{ protocol = 'abd' }, { protocol = 'raft' }]",
+            ContestantSelection::All,
+        ),
+    ] {
+        assert!(read_with_comparison_as_base(text, selection).is_err());
+    }
+}
+
+#[test]
+fn selected_protocols_ignore_sections_of_missing_ones() {
+    let selection = ContestantSelection::Protocols("paxos,raft");
+    let all = read_with_comparison_as_base("abd.resend_after = '2s'", selection);
+    assert_eq!(all.unwrap().len(), 2);
+}
