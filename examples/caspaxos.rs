@@ -282,7 +282,7 @@ impl Process for Node {
         self.begin_round(ctx);
     }
 
-    /// Timelines show these variables, and explanations say if a restart has lost one.
+    /// Timelines show these variables, and a restart must recover them.
     fn describe_state(&self, state: &mut StateDescription) {
         state.add_durable("promised ballot", self.acceptor.promised);
         state.add_durable("accepted ballot", self.acceptor.accepted);

@@ -1,6 +1,5 @@
 //! A register on a primary and its backups. `docs/tutorials/own-protocol.md` explains this program.
 
-use atropos::history::Value;
 use atropos::prelude::*;
 
 protocol! {
@@ -85,12 +84,13 @@ impl Process for Node {
         }
     }
 
-    /// Timelines show the log and the values before and after each event.
+    /// Timelines show the log, and the check `durable-state` requires that a restart recovers it.
     fn describe_state(&self, state: &mut StateDescription) {
         state.add_log(1, &self.log);
     }
 
-    fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
+    /// The check `convergence` compares the values of the nodes at the end of a run.
+    fn replica_values(&self, keys: u32) -> Option<Vec<HistoryValue>> {
         Some(self.registers.values(keys))
     }
 }

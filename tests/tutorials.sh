@@ -1,20 +1,15 @@
 #!/usr/bin/env bash
-# Follows both parts of the tutorial in an empty folder, and compares the output with the pages.
-# Then misspells each kind of name in the program of part two, which must not compile.
+# Follows the tutorial of an own protocol and the guide that continues it, and compares the output with the pages.
+# Then misspells each kind of name in the program of the guide, which must not compile.
 #
-# usage: tests/tutorials.sh PROGRAM
+# usage: tests/tutorials.sh
 
 # The backticks in single quotes are Markdown, not commands.
 # shellcheck disable=SC2016
 set -euo pipefail
-program=$(realpath "$1")
 root=$(cd "$(dirname "$0")/.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-
-atropos() {
-    "$program" "$@" --library "$root"
-}
 
 fail() {
     cat "$work/output" >&2
@@ -63,13 +58,21 @@ expect_compile_error() {
     echo "$2: $3"
 }
 
-cd "$work"
-follow_page "$root/docs/tutorials/own-protocol.md" commands
-run_command "cargo test"
-grep -q 'test result: ok. 1 passed' "$work/output" || fail "the test of the template did not pass"
+# The pages change files, so they get a copy of the package, in a folder that stands for the clone.
+package=examples/my-protocol
+mkdir -p "$work/$package"
+cp -r "$root/$package"/{Cargo.lock,scenarios,src} "$work/$package"
+sed "s|\"../..\"|\"$root\"|" "$root/$package/Cargo.toml" >"$work/$package/Cargo.toml"
 
 cd "$work"
+follow_page "$root/docs/tutorials/own-protocol.md" commands
+grep -q 'test result: ok. 1 passed' "$work/output" || fail "the test of the template did not pass"
+! grep -q 'Compiling atropos' "$work/output" || fail "the test has built the library again"
+
 follow_page "$root/docs/guides/real-protocol.md" files
+
+# The comparison of docs/guides/protocols.md, in a program that lacks most of its contestants.
+run_command "cargo run -- compare compare/wan3 --protocols caspaxos,raft --seeds 0..2"
 
 cp src/main.rs "$work/main.rs"
 expect_compile_error 'bugs.forgets_promise' 'bugs.forgets_promis' 'no field `forgets_promis` on type `Bugs`'

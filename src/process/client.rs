@@ -32,6 +32,14 @@ pub struct ClientTimer(pub u32);
 
 /// Simulates a client, which chooses requests, nodes and timeouts. Clients never crash.
 ///
+/// Your own client reads the keys of `[clients]` that it supports from `scenario.clients`:
+///
+/// | keys | use |
+/// | --- | --- |
+/// | `rate`, `arrivals`, `think`, `until` | [`OperationSchedule`](crate::workload::OperationSchedule): wait for `next_interarrival_time` before each operation, and start none after `end` |
+/// | `keys`, `skew`, `reads`, `writes`, `cas`, `readers` | [`Generator`](crate::workload::Generator): `next` returns an operation with its key and a unique value |
+/// | `calm_share` | call `ctx.skips_operation()` before each operation |
+///
 /// ```
 /// use atropos::prelude::*;
 ///

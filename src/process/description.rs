@@ -46,6 +46,11 @@ impl StateDescription {
 
     /// Adds a variable that must survive a restart, such as a vote. If a restart changes it, the
     /// explanation of a failure says so.
+    ///
+    /// **This adds a check.** With `check.restart`, which swarm testing turns on since edition 2,
+    /// `durable-state` restarts a copy of each node at the end of the run. It fails unless the
+    /// variable has the same `Debug` text afterwards. If the node may lose the value, use
+    /// [`add_volatile`](Self::add_volatile).
     pub fn add_durable(&mut self, name: &'static str, value: impl Debug) {
         self.add_variable(name, true, &value);
     }
@@ -70,7 +75,8 @@ impl StateDescription {
     }
 
     /// Adds the log of a node that reports no [`LogEvent`](crate::monitor::LogEvent)s. A snapshot
-    /// covers the indices below `first_index`.
+    /// covers the indices below `first_index`. As with [`add_durable`](Self::add_durable), a
+    /// restart must recover the log.
     ///
     /// Before its last 32 entries, the log is compared only back to the first unchanged entry.
     pub fn add_log(&mut self, first_index: u64, entries: &[impl Debug + Hash]) {

@@ -12,7 +12,7 @@ use crate::base::PushInPlace;
 /// disk records. A rollback, a lost disk or a lost conflict then discards the lineage together with
 /// the data. At the end of a run,
 /// [`Simulation::with_surviving_writes`](crate::run::Simulation::with_surviving_writes) collects
-/// the lineages that remain.
+/// the lineages that remain. `Registers` and `KvMachine` already have a lineage.
 ///
 /// A lineage exists only in the simulator. It adds nothing to a hash, and all lineages are equal,
 /// so it cannot change a run or its digest. A clone takes constant time.

@@ -63,6 +63,11 @@ use crate::history::Value;
 ///
 /// A crash deletes the state of the process, except its records on the disk. After a restart,
 /// [`start`](Process::start) receives the surviving records.
+///
+/// Two methods describe a node to the simulator: [`process_status`](Process::process_status) for
+/// faults and liveness, and [`describe_state`](Process::describe_state) for timelines. Most
+/// protocols keep the defaults of `leads`, `takes_part`, `waits_for`, `abstract_state` and
+/// `list_open_work`, which follow from `process_status`.
 pub trait Process: Sized {
     /// Settings of the cluster.
     type Config;
@@ -177,7 +182,14 @@ pub trait Process: Sized {
     ///
     /// With `check.leases`, the check `exclusive-leases` calls this method after each event. It
     /// fails if a lease has not ended, and another node of the same role either has such a lease
-    /// too, or returns any time and [`leads`](Self::leads) a later term.
+    /// too, or returns any time and [`leads`](Self::leads) a later term. No client needs to read
+    /// for that, so let the same method decide whether the node answers a read.
+    ///
+    /// * A paused node keeps its lease, and a crashed node has none. A clock that steps back can
+    ///   revive an expired lease.
+    /// * The check supports neither leases for single keys or shards, nor leases that several nodes
+    ///   hold together.
+    /// * If no node gets a lease, the results of the run do not list the check.
     fn lease_end(&self) -> Option<SimTime> {
         None
     }

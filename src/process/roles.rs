@@ -112,13 +112,24 @@ impl<Q: Payload, R: Payload, M: Payload> Payload for Call<Q, R, M> {
 }
 
 /// A process for clusters with two roles. `A` runs on the nodes of the first role, and `B` on the
-/// other nodes.
+/// other nodes. For a third role, `B` can itself be a `TwoRoles`.
+///
+/// * Each role numbers its nodes from 0, also in admin commands. In the numbering of the cluster,
+///   the nodes of the first role come first.
+/// * `KeyKind::NodesOfRole` declares a key for the number of nodes with a role. With
+///   `KeyKind::NodesOfOptionalRole`, the number can be 0. Traces name each node after this key, as
+///   in `n3 (server 1)`, unless `Simulation::with_role_name` gives another name.
+/// * In scenarios, the target `role:server` selects all nodes with the role, and `/leader`,
+///   `/random`, `/minority` or `/next` after it selects some. `minority` and the fault's `max_down`
+///   then count only the nodes with this role. Lists of nodes and `[[expect]]` accept roles, too.
+/// * Random faults can damage the disks of most nodes of one role. See
+///   [`Simulation::with_max_damaged_disks`](crate::run::Simulation::with_max_damaged_disks).
 ///
 /// In this example, a front end passes the requests of its only client to a server:
 ///
 /// ```
 /// use atropos::process::{Call, FirstRoleClient, RoleConfig, TwoRoles};
-/// use atropos::{check::Verdict, monitor::RoleMonitors, prelude::*, scenario};
+/// use atropos::{check::Verdict, monitor::RoleMonitors, prelude::*};
 ///
 /// struct FrontEnd;
 /// struct Server(Registers);
@@ -159,9 +170,8 @@ impl<Q: Payload, R: Payload, M: Payload> Payload for Call<Q, R, M> {
 /// }
 ///
 /// let registry = Registry::builtin().with(Protocol::new("pair", "A front end and a server.", run));
-/// let text = b"protocol = 'pair'\nnodes = 2\nduration = '2s'\nclients.count = 1";
-/// let source = scenario::Source { path: "pair.toml", name: "pair".into(), text };
-/// let scenario = scenario::read(source, &registry.specs())?;
+/// let text = "protocol = 'pair'\nnodes = 2\nduration = '2s'\nclients.count = 1";
+/// let scenario = registry.parse(text)?;
 /// assert_eq!(registry.run(&scenario, Seed(1), &mut ()).verdict, Verdict::Valid);
 /// # Ok::<(), atropos::scenario::Diagnostics>(())
 /// ```

@@ -87,6 +87,9 @@ use crate::scenario::Scenario;
 /// each of them. `[[node_settings]]` works without further code. The methods of
 /// [`Protocol`](crate::run::Protocol) add the rest, as in `REGISTER.with_consistency(levels)`.
 ///
+/// A counter has no total in sweeps if its name contains `max`, `longest`, `last`, `min` or
+/// `shortest`. Without `messages!` or `Payload::size`, a run does not report bytes.
+///
 /// # Items
 ///
 /// Beside the constant and the moments, the macro declares these types in the same module:

@@ -24,6 +24,25 @@ use crate::scenario::{LINEARIZABLE, ProtocolSpec, Scenario, ValidationContext};
 /// const LOCK: Protocol = Protocol::new("lock", "A lock service.", run)
 ///     .with_bugs(&[BugSwitch { name: "lock/forgets-owner", doc: "A restarted node has no owner." }]);
 /// ```
+///
+/// # Without the macro
+///
+/// [`protocol!`](crate::protocol!) calls only public functions. For a cluster with several roles,
+/// call them yourself, as `examples/locks.rs` does. A run then warns about each name that the
+/// protocol uses but does not declare.
+///
+/// | to | use |
+/// | --- | --- |
+/// | use the shipped clients | `Simulation::with_clients`, with `ServiceClient::all(DirectService, …)` |
+/// | plant a bug | [`with_bugs`](Self::with_bugs), and `scenario.has_bug` |
+/// | add settings | `settings!`, `with_keys(YourConfig::KEYS)`, and `YourConfig::read(&scenario.protocol_settings)` |
+/// | add critical moments or a fault model | `Key::moments` or `Key::max_down`, joined to the other keys with `concat_slices!` |
+/// | name the kinds of message | `with_message_kinds(Message::KINDS, …)` |
+/// | check invariants | [`with_checks`](Self::with_checks), and `Simulation::with_monitor` with `Invariants` or your own `Monitor` |
+/// | support `[[node_settings]]` | `Simulation::with_node_settings` |
+///
+/// A declared check that no monitor reports is `unknown`. In your own `Monitor`, list the check in
+/// `Violations::new`. If it applies only with some settings, use `Violations::only`.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Protocol {
@@ -164,7 +183,11 @@ impl Protocol {
         self
     }
 
-    /// Adds admin commands for faults of the kind `admin`.
+    /// Adds admin commands for faults of the kind `admin`. `Simulation::with_admin_commands`
+    /// translates their text, such as `transfer 2`, into `Process::Admin`.
+    ///
+    /// A list of [tolerated faults](Self::with_tolerated_faults) must then contain `admin`. Swarm
+    /// testing sends every command, unless the protocol has the key `Key::random_commands`.
     #[must_use]
     pub const fn with_admin_commands(mut self, commands: &'static [AdminCommand]) -> Self {
         self.spec.admin_commands = commands;

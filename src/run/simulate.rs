@@ -190,7 +190,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
     }
 
     /// Limits the number of disks that random faults can damage. By default, random faults can
-    /// damage the disks of a minority of the nodes.
+    /// damage the disks of a minority of the whole cluster, which can include most nodes of one role.
     #[must_use]
     pub fn with_max_damaged_disks(mut self, disks: u32) -> Self {
         self.setup.max_damaged_disks = Some(disks);
@@ -218,6 +218,11 @@ impl<P: Process, C, M> Simulation<P, C, M> {
     /// data from which the cluster would continue. Each acknowledged write that none of them
     /// contains is lost. Without this function, a run reports only the losses that its history
     /// proves.
+    ///
+    /// Return one lineage for each part of the data that survives by itself, such as a shard or a
+    /// key. Include writes that are in a log but not yet applied. For example, select the node with
+    /// the latest log from `state.nodes()`, and return the lineage of its `Registers`. In a cluster
+    /// with two roles, `TwoRoles::process` returns the process of a node.
     #[must_use]
     pub fn with_surviving_writes(
         mut self,
@@ -237,7 +242,8 @@ impl<P: Process, C, M> Simulation<P, C, M> {
     }
 
     /// Measures outages for each shard. `name` is the protocol's word for a shard, such as
-    /// `partition`. At the end of the run, `find` returns the shard of a key.
+    /// `partition`. At the end of the run, `find` returns the shard of a key. Without shards, an
+    /// answer for any key ends an outage.
     #[must_use]
     pub fn with_shards(mut self, name: &'static str, find: impl Fn(u32) -> u32 + 'static) -> Self {
         self.setup.sharding = Some(Sharding {

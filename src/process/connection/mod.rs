@@ -28,7 +28,21 @@ use loss_detector::LossDetector;
 ///
 /// Each method passes the segments that it creates to `emit`, which must send them to the peer.
 /// Call [`tick`](Self::tick) at a fixed interval. With 100 ms, the first retransmission occurs
-/// after 200 to 300 ms, as on Linux.
+/// after 200 to 300 ms, as on Linux. The connection then gives up after about 14 minutes, or after
+/// 1.7 s with `with_max_resends(2)`, so that short partitions also break it.
+///
+/// A connection has no congestion control and no flow control. Each message is one segment, with a
+/// header of 40 bytes. Faults that select a kind of message also hit its retransmissions.
+///
+/// In a process, set `type Message = Segment<YourMessage>`, and keep one connection for each peer:
+///
+/// | in | call |
+/// | --- | --- |
+/// | `start` | `Connection::new(boot.incarnation)` |
+/// | place of `ctx.send` | <code>send(message, \|segment\| ctx.send(peer, segment))</code> |
+/// | `on_message` | `receive`, and then `next_message` until it returns `None` |
+/// | `on_timer` | `tick`; on a slow link, [`postpone_resend`](Self::postpone_resend) before it |
+/// | `on_connection_closed` | `on_closed` |
 ///
 /// ```
 /// use atropos::process::Connection;
