@@ -2,7 +2,6 @@
 //! repository: `ATROPOS_HISTORIES` names their folder, and CONTRIBUTING.md describes its layout.
 
 use std::fs;
-use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use atropos::check::{Budget, ModelName, Specification, Verdict, judge};
@@ -10,20 +9,17 @@ use atropos::history::{Format, Map, ReadOptions, Value, read};
 
 use crate::history_formats::{count_by_kind, load};
 
-/// The folder of the histories. Without one, reports that the test is skipped.
+/// The folder of the histories. Without one, the test fails.
 #[expect(
     clippy::disallowed_methods,
     reason = "the variable only names the folder of the histories"
 )]
-pub(crate) fn find_folder() -> Option<PathBuf> {
+pub(crate) fn find_folder() -> PathBuf {
     let folder = std::env::var_os("ATROPOS_HISTORIES").filter(|folder| !folder.is_empty());
-    if folder.is_none() {
-        // The test harness would hide the output of `eprintln!`.
-        let notice = b"skipped a test of known_histories: ATROPOS_HISTORIES is not set\n";
-        io::stderr().write_all(notice).unwrap();
-    }
+    let folder =
+        folder.expect("set ATROPOS_HISTORIES to the folder that CONTRIBUTING.md describes");
 
-    folder.map(PathBuf::from)
+    PathBuf::from(folder)
 }
 
 /// The initial value, which the manifest gives in parentheses after the model. The default of
@@ -64,10 +60,9 @@ fn verdict(folder: &Path, file: &str, specification: &Specification) -> Verdict 
 
 /// Files with an unsupported model are skipped.
 #[test]
+#[ignore = "needs ATROPOS_HISTORIES"]
 fn verdicts_match_known_histories() {
-    let Some(folder) = find_folder() else {
-        return;
-    };
+    let folder = find_folder();
     let manifest = fs::read_to_string(folder.join("MANIFEST.tsv")).unwrap();
     let mut checked = 0;
 
@@ -136,10 +131,9 @@ fn manifest(folder: &Path) -> Vec<Known> {
 }
 
 #[test]
+#[ignore = "needs ATROPOS_HISTORIES"]
 fn known_histories_have_expected_event_counts() {
-    let Some(folder) = find_folder() else {
-        return;
-    };
+    let folder = find_folder();
     let known = manifest(&folder);
     assert!(known.len() >= 100, "only {} histories", known.len());
 

@@ -220,10 +220,9 @@ fn compare_manifest(
 }
 
 #[test]
+#[ignore = "needs ATROPOS_HISTORIES"]
 fn known_histories_of_transactions_match() {
-    let Some(folder) = find_folder() else {
-        return;
-    };
+    let folder = find_folder();
 
     let checked = compare_manifest(&folder, |columns, model| {
         let (anomalies, violated) = columns[8].split_once(" not ").unwrap_or((columns[8], ""));
