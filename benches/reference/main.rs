@@ -14,7 +14,7 @@ mod tables;
 use std::process::ExitCode;
 
 use support::golden::Mode;
-use tables::{aerospike, arangodb, faults, fencing, hunts, losses, papers, zookeeper};
+use tables::{aerospike, arangodb, faults, fencing, losses, papers, zookeeper};
 
 /// Measures a table, and then compares or writes its files.
 type Update = fn(Mode) -> Result<(), String>;
@@ -23,26 +23,9 @@ const TABLES: &[(&str, Update)] = &[
     ("faults", faults::update),
     ("papers", papers::update),
     ("losses", losses::update),
-    ("raft-bugs", |mode| hunts::RAFT.update(mode)),
-    ("paxos-bugs", |mode| hunts::PAXOS.update(mode)),
-    ("multi-paxos-bugs", |mode| hunts::MULTI_PAXOS.update(mode)),
-    ("primary-secondary-bugs", |mode| {
-        hunts::PRIMARY_SECONDARY.update(mode)
-    }),
-    ("abd-bugs", |mode| hunts::ABD.update(mode)),
-    ("sharded-bugs", |mode| hunts::SHARDED.update(mode)),
-    ("two-phase-commit-bugs", |mode| {
-        hunts::TWO_PHASE_COMMIT.update(mode)
-    }),
-    ("zookeeper-bugs", |mode| hunts::ZOOKEEPER.update(mode)),
-    ("zookeeper-failover-bugs", |mode| {
-        hunts::ZOOKEEPER_FAILOVER.update(mode)
-    }),
     ("fencing", fencing::update),
-    ("aerospike-bugs", aerospike::update_bugs),
     ("aerospike-faults", aerospike::update_faults),
     ("aerospike-figures", aerospike::update_figures),
-    ("arangodb-bugs", arangodb::update_bugs),
     ("arangodb-faults", arangodb::update_faults),
     ("arangodb-figures", arangodb::update_figures),
     ("arangodb-outages", arangodb::update_outages),

@@ -12,6 +12,7 @@ use atropos::registry;
 use crate::golden;
 use crate::support::{read_file, root, shipped};
 
+const COMPARISONS_PAGE: &str = "results/reference/compare/README.md";
 const RESULTS_PAGE: &str = "results/reference/README.md";
 
 #[test]
@@ -22,28 +23,24 @@ fn index_lists_all_protocols() {
         let page = find_protocol_page(name);
         let bugs = match spec.bugs.len() {
             0 => "none".to_owned(),
-            count => format!("[{count}](studies/bugs/{name}.md)"),
+            count => format!("[{count}](bugs/{name}.md)"),
         };
         rows += &format!("| [`{name}`]({page}) | {} | {bugs} |\n", spec.doc);
     }
-    golden::check_rows("docs/README.md", "| protocol | content |", &rows);
+    golden::check_rows("docs/studies/README.md", "| protocol | content |", &rows);
 }
 
-/// The pages of the sharded service and of the database models only link to their bugs.
 #[test]
-fn pages_of_protocols_name_all_planted_bugs() {
-    for spec in registry::specs() {
-        let path = format!("docs/{}", find_protocol_page(spec.name));
+fn pages_of_bugs_list_all_planted_bugs() {
+    for spec in list_protocols_with_bugs() {
+        let path = format!("docs/studies/bugs/{}.md", spec.name);
         let page = read_file(&path);
-        let Some((_, section)) = page.split_once("## Planted bugs") else {
-            continue;
-        };
 
         for bug in spec.bugs {
             let (_, name) = bug.name.split_once('/').unwrap();
             assert!(
-                section.contains(&format!("`{name}`")),
-                "{path} does not name the planted bug `{name}`"
+                page.contains(&format!("| `{name}` |")),
+                "{path} has no row for the planted bug `{name}`"
             );
         }
     }
@@ -80,11 +77,13 @@ fn tables_of_figures_and_output_names_are_current() {
 
 #[test]
 fn compare_page_lists_all_shipped_comparisons() {
+    let measured = read_file(COMPARISONS_PAGE);
+
     let mut rows = String::new();
     for name in shipped::names() {
-        if !name.starts_with("compare/") {
+        let Some(short_name) = name.strip_prefix("compare/") else {
             continue;
-        }
+        };
 
         let contestants = shipped::contestants(&name, &[]);
         let mut names = Vec::new();
@@ -92,9 +91,8 @@ fn compare_page_lists_all_shipped_comparisons() {
             names.push(format!("`{}`", contestant.name.as_ref().unwrap()));
         }
 
-        let folder = format!("results/reference/{name}");
-        let results = if root().join(&folder).is_dir() {
-            format!("[measured](../../{folder})")
+        let results = if measured.contains(&format!("`{short_name}`")) {
+            format!("[measured](../../{COMPARISONS_PAGE}#results)")
         } else {
             "none".to_owned()
         };
@@ -110,42 +108,23 @@ fn compare_page_lists_all_shipped_comparisons() {
 }
 
 #[test]
-fn reference_page_lists_and_summarizes_its_files() {
+fn reference_page_lists_its_files() {
     let mut files = list_folder("results/reference");
     files.retain(|file| file != "README.md");
     check_described_rows(RESULTS_PAGE, "| file | measured |", &files);
-
-    let mut searches = String::new();
-    let mut models = String::new();
-    for spec in list_protocols_with_bugs() {
-        let protocol = spec.name;
-        let table = BugTable::read(protocol);
-        let link = format!("[`{protocol}`]({protocol}-bugs.csv)");
-        let bugs = table.rows.len();
-
-        if table.has_repeated_searches() {
-            searches += &format!("| {link} | {bugs} | {} |\n", table.summarize_searches());
-        } else {
-            models += &format!("| {link} | {bugs} | {} |\n", table.count_found_bugs());
-        }
-    }
-
-    golden::check_rows(RESULTS_PAGE, "| protocol | bugs |", &searches);
-    golden::check_rows(RESULTS_PAGE, "| model | bugs |", &models);
 }
 
 #[test]
 fn readme_counts_the_bugs_that_random_faults_find() {
-    let table = BugTable::read_file("deep.csv");
     let mut bugs = Vec::new();
     for spec in list_protocols_with_bugs() {
         bugs.extend(spec.bugs.iter().map(|bug| bug.name));
     }
-    assert_eq!(table.cells("bug").collect::<Vec<_>>(), bugs);
+    assert_eq!(read_deep_column("bug"), bugs);
 
     let planted = bugs.len();
-    let medians = table.cells("median_cpu_seconds");
-    let found = medians.filter(|median| *median != "missed").count();
+    let medians = read_deep_column("median_cpu_seconds");
+    let found = medians.iter().filter(|median| *median != "missed").count();
     let claim = format!("{found} of {planted} planted bugs");
     assert!(
         read_file("README.md").contains(&claim),
@@ -153,88 +132,15 @@ fn readme_counts_the_bugs_that_random_faults_find() {
     );
 }
 
-/// The file `results/reference/PROTOCOL-bugs.csv`, without the rows that count false alarms.
-struct BugTable {
-    columns: Vec<String>,
-    rows: Vec<Vec<String>>,
-}
+fn read_deep_column(name: &str) -> Vec<String> {
+    let text = read_file("results/reference/deep.csv");
+    let (header, rows) = text.split_once('\n').unwrap();
+    let index = header.split(',').position(|column| column == name);
+    let index = index.expect(name);
 
-impl BugTable {
-    fn read(protocol: &str) -> BugTable {
-        BugTable::read_file(&format!("{protocol}-bugs.csv"))
-    }
-
-    fn read_file(name: &str) -> BugTable {
-        let text = read_file(&format!("results/reference/{name}"));
-        let split = |line: &str| line.split(',').map(str::to_owned).collect::<Vec<_>>();
-        let mut lines = text.lines().map(split);
-
-        BugTable {
-            columns: lines.next().unwrap(),
-            rows: lines.filter(|row| row[0] != "sound").collect(),
-        }
-    }
-
-    /// The database models have one search for each bug, and other columns.
-    fn has_repeated_searches(&self) -> bool {
-        self.columns.iter().any(|column| column == "hunts")
-    }
-
-    /// Counts the bugs that each unguided search with random faults has found.
-    fn count_found_bugs(&self) -> usize {
-        if self.has_repeated_searches() {
-            self.count_always_found_bugs("")
-        } else {
-            let medians = self.cells("hunt_median");
-            medians.filter(|median| !median.is_empty()).count()
-        }
-    }
-
-    /// `prefix` selects the columns of the unguided or of the guided searches.
-    fn count_always_found_bugs(&self, prefix: &str) -> usize {
-        let searches = self.cells(&format!("{prefix}hunts"));
-        let found = self.cells(&format!("{prefix}found"));
-        searches
-            .zip(found)
-            .filter(|(all, some)| all == some)
-            .count()
-    }
-
-    /// Each cell has the value of the unguided searches, and then that of the guided searches.
-    fn summarize_searches(&self) -> String {
-        let unguided = self.list_figures("");
-        let guided = self.list_figures("guided_");
-
-        let mut cells = Vec::new();
-        for (unguided, guided) in unguided.iter().zip(&guided) {
-            cells.push(format!("{unguided} / {guided}"));
-        }
-        cells.join(" | ")
-    }
-
-    fn list_figures(&self, prefix: &str) -> [String; 4] {
-        let seeds = self.numbers(&format!("{prefix}median_seeds"));
-        let seconds = self.numbers(&format!("{prefix}median_cpu_seconds"));
-        let max_seconds = seconds.iter().copied().fold(0.0, f64::max);
-
-        [
-            self.count_always_found_bugs(prefix).to_string(),
-            seeds.iter().sum::<f64>().to_string(),
-            format!("{:.2}", seconds.iter().sum::<f64>()),
-            format!("{max_seconds:.2}"),
-        ]
-    }
-
-    fn numbers(&self, column: &str) -> Vec<f64> {
-        let cells = self.cells(column);
-        cells.map(|cell| cell.parse().expect(column)).collect()
-    }
-
-    fn cells<'a>(&'a self, column: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-        let index = self.columns.iter().position(|name| name == column);
-        let index = index.expect(column);
-        self.rows.iter().map(move |row| row[index].as_str())
-    }
+    rows.lines()
+        .map(|row| row.split(',').nth(index).unwrap().to_owned())
+        .collect()
 }
 
 /// Asserts that the table with `header` has exactly one row for each of `names`, in this order.
@@ -269,13 +175,13 @@ fn list_protocols_with_bugs() -> Vec<atropos::scenario::ProtocolSpec> {
     specs
 }
 
-/// Returns the path of the page in `docs/`.
+/// Returns the path of the page, relative to `docs/studies/`.
 fn find_protocol_page(protocol: &str) -> String {
     match protocol {
-        "multi-paxos" => "studies/paxos.md".to_owned(),
-        "program" => "reference/programs/maelstrom.md".to_owned(),
-        "servers" => "tutorials/server.md".to_owned(),
-        _ => format!("studies/{protocol}.md"),
+        "multi-paxos" => "paxos.md".to_owned(),
+        "program" => "../tutorials/program.md".to_owned(),
+        "servers" => "../tutorials/server.md".to_owned(),
+        _ => format!("{protocol}.md"),
     }
 }
 

@@ -6,7 +6,7 @@ use atropos::base::Seed;
 use atropos::base::keys::BugSwitch;
 use atropos::check::Verdict;
 use atropos::protocols::{
-    abd, arangodb, multi_paxos, paxos, raft, sharded, two_phase_commit, zookeeper,
+    abd, aerospike, arangodb, multi_paxos, paxos, raft, sharded, two_phase_commit, zookeeper,
 };
 use atropos::registry;
 use atropos::scenario::Scenario;
@@ -279,6 +279,22 @@ fn each_zookeeper_bug_is_detected_by_10_percent_of_seeds() {
 #[test]
 fn each_arangodb_bug_is_detected_by_its_scenario() {
     count_detections("arangodb", arangodb::BUGS, 4, 0..0);
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn each_arangodb_bug_is_detected_by_20_percent_of_seeds() {
+    for (bug, caught) in count_detections("arangodb", arangodb::BUGS, 4, 0..50) {
+        assert!(caught >= 10, "{bug}: caught by {caught} of 50 seeds");
+    }
+}
+
+#[test]
+#[ignore = "takes half a minute"]
+fn each_aerospike_bug_is_detected_by_10_percent_of_seeds() {
+    for (bug, caught) in count_detections("aerospike", aerospike::BUGS, 50, 0..50) {
+        assert!(caught >= 5, "{bug}: caught by {caught} of 50 seeds");
+    }
 }
 
 #[test]

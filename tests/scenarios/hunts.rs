@@ -2,26 +2,133 @@
 //! seeds of a scenario in `scenarios/hunt/` until the first failure.
 //!
 //! `cargo test --release --test scenarios hunts -- --ignored` hunts every bug once.
-//! `cargo bench --bench reference -- raft-bugs` measures how many seeds the hunts need.
 
-use atropos::base::Seed;
+use std::collections::BTreeSet;
+
 use atropos::base::keys::BugSwitch;
+use atropos::base::{ForkedSeed, Seed};
 use atropos::protocols::{
-    aerospike, arangodb, primary_secondary, raft, sharded, two_phase_commit, zookeeper,
+    abd, aerospike, arangodb, multi_paxos, paxos, primary_secondary, raft, sharded,
+    two_phase_commit, zookeeper,
 };
 use atropos::registry;
+use atropos::run::Outcome;
 use atropos::scenario::Scenario;
+use atropos::sweep::{Guide, Interrupt, run_guarded};
 
 use crate::shipped;
-use crate::support::{parallel, read_file};
-use crate::tables;
-use crate::tables::hunts::{
-    ABD, BugHunt, FIRST_SEED, MAX_SEEDS, MULTI_PAXOS, PAXOS, PRIMARY_SECONDARY, RAFT, SHARDED,
-    SPECIAL_SCENARIOS, TWO_PHASE_COMMIT, ZOOKEEPER, ZOOKEEPER_FAILOVER, find_false_alarms, hunt,
-    run, scenario_with_bug, with_times_of,
+use crate::support::parallel;
+
+/// Ranges of seeds that run without a planted bug, and the distance between their first seeds.
+const SOUND_RANGES: u64 = 10;
+const SEED_STEP: u64 = 1_000_000;
+/// No settings of `scenarios/hunt/` were chosen with seeds from `FIRST_SEED` on.
+const FIRST_SEED: u64 = 2_000_000_000;
+/// Maximum number of seeds of a hunt, which need about a minute.
+const MAX_SEEDS: u64 = 20_000;
+/// Length of each range that runs without a planted bug.
+const SOUND_SEEDS: u64 = 100;
+
+/// The planted bugs of a protocol.
+struct BugHunt {
+    /// The name of the protocol and of its scenario in `scenarios/hunt/`.
+    protocol: &'static str,
+    bugs: &'static [BugSwitch],
+}
+
+const RAFT: BugHunt = BugHunt {
+    protocol: "raft",
+    bugs: raft::BUGS,
+};
+const PAXOS: BugHunt = BugHunt {
+    protocol: "paxos",
+    bugs: paxos::BUGS,
+};
+const MULTI_PAXOS: BugHunt = BugHunt {
+    protocol: "multi-paxos",
+    bugs: multi_paxos::BUGS,
+};
+const PRIMARY_SECONDARY: BugHunt = BugHunt {
+    protocol: "primary-secondary",
+    bugs: primary_secondary::BUGS,
+};
+const ZOOKEEPER_FAILOVER: BugHunt = BugHunt {
+    protocol: "zookeeper-failover",
+    bugs: primary_secondary::coordinated::BUGS,
+};
+const ABD: BugHunt = BugHunt {
+    protocol: "abd",
+    bugs: abd::BUGS,
+};
+const SHARDED: BugHunt = BugHunt {
+    protocol: "sharded",
+    bugs: sharded::BUGS,
+};
+const TWO_PHASE_COMMIT: BugHunt = BugHunt {
+    protocol: "two-phase-commit",
+    bugs: two_phase_commit::BUGS,
+};
+const ZOOKEEPER: BugHunt = BugHunt {
+    protocol: "zookeeper",
+    bugs: zookeeper::BUGS,
 };
 
-/// The bugs that no hunt of the committed tables found, each with the scenario that finds it.
+/// These bugs need settings that the scenario of their protocol rarely has.
+const SPECIAL_SCENARIOS: [(&str, &str); 20] = [
+    (
+        "primary-secondary/counts-old-acknowledgements",
+        "primary-secondary-failovers",
+    ),
+    (
+        "primary-secondary/forgets-epoch",
+        "primary-secondary-failovers",
+    ),
+    ("raft/changes-before-noop", "raft-members"),
+    ("raft/lease-ignores-drift", "raft-leases"),
+    ("raft/lease-through-transfer", "raft-leases"),
+    ("raft/lease-without-quorum", "raft-leases"),
+    ("sharded/ignores-overlap", "sharded-late-commands"),
+    ("sharded/ignores-zones", "sharded-late-commands"),
+    ("sharded/rollback-ignores-id", "sharded-late-commands"),
+    ("sharded/stale-metrics", "sharded-queues"),
+    (
+        "two-phase-commit/overrides-decision",
+        "two-phase-commit-raft",
+    ),
+    (
+        "two-phase-commit/reads-past-locks",
+        "two-phase-commit-snapshots",
+    ),
+    ("zookeeper/acknowledges-before-sync", "zookeeper-syncs"),
+    ("zookeeper/counts-truncated-acks", "zookeeper-stalls"),
+    ("zookeeper/forgets-fence", "zookeeper-locks"),
+    ("zookeeper/ignores-disconnection", "zookeeper-unfenced"),
+    ("zookeeper/keeps-partial-snap", "zookeeper-syncs"),
+    ("zookeeper/searches-too-early", "zookeeper-locks"),
+    ("zookeeper/stores-epoch-first", "zookeeper-syncs"),
+    ("zookeeper/truncates-snapshot", "zookeeper-syncs"),
+];
+
+/// The hunts miss these bugs. `results/reference/deep.csv` has the deep searches for them.
+const NOT_HUNTED: [&str; 15] = [
+    "abd/counts-replaced-disks",
+    "multi-paxos/accept-ends-lease",
+    "multi-paxos/forgets-granted-lease",
+    "primary-secondary/counts-old-incarnations",
+    "primary-secondary/follows-without-epoch",
+    "primary-secondary/reads-during-handover",
+    "raft/floods-snapshot-chunks",
+    "raft/forgets-granted-lease",
+    "raft/ignores-heartbeats",
+    "raft/misses-catch-up",
+    "raft/polls-after-conflict",
+    "raft/restarts-read-ids",
+    "raft/snapshot-drops-vote",
+    "raft/stays-joint",
+    "raft/stops-compacting",
+];
+
+/// Further bugs that the hunts miss, each with the scenario that finds it.
 const MISSED_BY_HUNTS: [(&str, &str); 4] = [
     (
         "aerospike/long-pause-beats-regime",
@@ -40,6 +147,113 @@ const MISSED_BY_HUNTS: [(&str, &str); 4] = [
         "bugs/aerospike/keeps-lost-regime",
     ),
 ];
+
+impl BugHunt {
+    fn list_hunted_bugs(&self) -> Vec<BugSwitch> {
+        let mut bugs = self.bugs.to_vec();
+        bugs.retain(|bug| !NOT_HUNTED.contains(&bug.name));
+        bugs
+    }
+
+    /// The scenario that hunts `bug`.
+    fn scenario_name(&self, bug: &str) -> String {
+        let special = SPECIAL_SCENARIOS.iter().find(|(name, _)| *name == bug);
+        let name = special.map_or(self.protocol, |(_, scenario)| scenario);
+        format!("hunt/{name}")
+    }
+
+    /// The scenarios of all bugs, sorted and without duplicates.
+    fn scenario_names(&self) -> Vec<String> {
+        let names = self.bugs.iter().map(|bug| self.scenario_name(bug.name));
+        names.collect::<BTreeSet<_>>().into_iter().collect()
+    }
+}
+
+fn scenario_with_bug(name: &str, bug: &str) -> Scenario {
+    Scenario {
+        bugs: vec![bug.to_owned()],
+        ..shipped::scenario(name, &[])
+    }
+}
+
+/// Runs a seed. A panic of the protocol is a violation of the check `panic`.
+fn run(scenario: &Scenario, seed: Seed) -> Outcome {
+    let forked = ForkedSeed::new(seed, scenario.forks_of_seed(seed));
+    let scenario = &scenario.with_forks(&forked.with_version(scenario.version_of_new_seeds()));
+
+    run_guarded(
+        registry::run,
+        scenario,
+        seed,
+        &mut (),
+        &Interrupt::default(),
+    )
+    .unwrap()
+}
+
+/// The number of seeds from `base` up to the first failure, and the check that fails. The hunt is
+/// guided if the scenario records states.
+fn hunt(scenario: &Scenario, base: u64, max_seeds: u64) -> Option<(u64, &'static str)> {
+    let mut guide = Guide::new(Seed(base));
+    for nth in 0..max_seeds {
+        let seed = guide.choose_run(Seed(base + nth));
+        let outcome = run(&scenario.with_forks(&seed), seed.seed);
+        if let Some(check) = outcome.violation() {
+            return Some((nth + 1, check.name));
+        }
+
+        guide.add_run(&outcome);
+    }
+
+    None
+}
+
+/// The seeds that fail although `scenario` has no planted bug.
+fn find_false_alarms(scenario: &Scenario) -> Vec<Seed> {
+    let mut false_alarms = Vec::new();
+    for nth in 0..SOUND_RANGES {
+        let base = FIRST_SEED + nth * SEED_STEP;
+        for seed in (base..base + SOUND_SEEDS).map(Seed) {
+            if run(scenario, seed).violation().is_some() {
+                false_alarms.push(seed);
+            }
+        }
+    }
+
+    false_alarms
+}
+
+/// The random search for `bug`, with the bug enabled.
+fn read_aerospike_hunt(bug: &str) -> Scenario {
+    let mode = if bug == "aerospike/skips-replication" {
+        "ap"
+    } else {
+        "sc"
+    };
+    let set = [
+        format!("bugs=['{bug}']"),
+        format!("aerospike.mode='{mode}'"),
+    ];
+
+    shipped::scenario("hunt/aerospike", &set)
+}
+
+/// The random search for `bug`, with the bug enabled.
+fn read_arangodb_hunt(bug: &str) -> Scenario {
+    shipped::scenario(choose_arangodb_hunt(bug), &[format!("bugs=['{bug}']")])
+}
+
+/// Returns the random search for `bug`. Some bugs need roles or events that `hunt/arangodb` lacks.
+fn choose_arangodb_hunt(bug: &str) -> &'static str {
+    match bug.trim_start_matches("arangodb/") {
+        "secondary-skips-changes" | "isolated-primary-writes" => "hunt/arangodb-async",
+        "refuses-newer-version" => "hunt/arangodb-scheduler",
+        "creation-undoes-failover" => "hunt/arangodb-bootstrap",
+        "snapshot-in-two-steps" => "hunt/arangodb-agency",
+        "empty-leader-wipes-followers" => "hunt/arangodb-disks",
+        _ => "hunt/arangodb",
+    }
+}
 
 /// Asserts that a hunt from the seed `base` finds the bug of `scenario`, and that the failing seed
 /// passes without the bug.
@@ -71,7 +285,7 @@ fn find_replacement(bug: &str) -> Option<Scenario> {
     Some(scenario_with_bug(name, bug))
 }
 
-/// Repeats the first unguided hunt of the committed table for each bug, and the rows `sound`.
+/// Hunts each bug once, and runs the same scenarios without a bug.
 fn hunt_every_bug(protocol: &BugHunt) {
     parallel::map(&protocol.list_hunted_bugs(), &|bug| {
         let scenario = find_replacement(bug.name)
@@ -88,7 +302,7 @@ fn hunt_every_bug(protocol: &BugHunt) {
     });
 }
 
-/// The tables of the database models count failures from seed 0, in at most 1,000 seeds.
+/// A hunt in a database model must find its bug within the first 1,000 seeds.
 fn hunt_every_bug_of_model(bugs: &[BugSwitch], read_hunt: fn(&str) -> Scenario) {
     parallel::map(bugs, &|bug| {
         let scenario = find_replacement(bug.name).unwrap_or_else(|| read_hunt(bug.name));
@@ -153,13 +367,13 @@ fn hunt_every_bug_of_zookeeper() {
 #[test]
 #[ignore = "takes some seconds"]
 fn hunt_every_bug_of_aerospike() {
-    hunt_every_bug_of_model(aerospike::BUGS, tables::aerospike::read_hunt);
+    hunt_every_bug_of_model(aerospike::BUGS, read_aerospike_hunt);
 }
 
 #[test]
 #[ignore = "takes some seconds"]
 fn hunt_every_bug_of_arangodb() {
-    hunt_every_bug_of_model(arangodb::BUGS, tables::arangodb::read_hunt);
+    hunt_every_bug_of_model(arangodb::BUGS, read_arangodb_hunt);
 }
 
 #[test]
@@ -209,66 +423,6 @@ fn deep_search_raises_no_false_alarm() {
             );
         }
     });
-}
-
-/// The committed tables have a row for each bug, and `MISSED_BY_HUNTS` agrees with them.
-#[test]
-fn bugs_that_no_hunt_found_are_listed() {
-    let mut all = Vec::new();
-    for protocol in [
-        RAFT,
-        PAXOS,
-        MULTI_PAXOS,
-        PRIMARY_SECONDARY,
-        ZOOKEEPER_FAILOVER,
-        ABD,
-        SHARDED,
-        TWO_PHASE_COMMIT,
-        ZOOKEEPER,
-    ] {
-        all.push((protocol.table_path(), protocol.list_hunted_bugs(), "found"));
-    }
-    all.push((
-        tables::aerospike::BUG_TABLE.to_owned(),
-        aerospike::BUGS.to_vec(),
-        "hunt_failures",
-    ));
-    all.push((
-        tables::arangodb::BUG_TABLE.to_owned(),
-        arangodb::BUGS.to_vec(),
-        "hunt_failures",
-    ));
-
-    for (path, bugs, column) in all {
-        let table = read_file(&path);
-        let rows: Vec<Vec<&str>> = table.lines().map(|row| row.split(',').collect()).collect();
-        let detections = rows[0].iter().position(|name| *name == column).unwrap();
-
-        for bug in bugs.iter().map(|bug| bug.name) {
-            let Some(row) = rows.iter().find(|row| row[0] == bug) else {
-                panic!("{path} has no row for {bug}");
-            };
-            let is_listed = MISSED_BY_HUNTS.iter().any(|(missed, _)| *missed == bug);
-            assert_eq!(row[detections] == "0", is_listed, "{path}: {bug}");
-        }
-
-        for row in rows.iter().filter(|row| row[0] == "sound") {
-            assert_eq!(row[detections], "0", "{path} records false alarms");
-        }
-    }
-}
-
-#[test]
-fn comparison_of_hunt_tables_ignores_only_times() {
-    let committed = "abd/amnesia,10,10,5,18,0.03,liveness 10,hunt/abd,0.02,10,10,5,18,0.02\n";
-    let slower = "abd/amnesia,10,10,5,18,0.13,liveness 10,hunt/abd,0.12,10,10,5,18,0.12\n";
-    assert_eq!(with_times_of(committed, slower), committed);
-
-    let later = slower.replace(",18,", ",19,");
-    assert_eq!(
-        with_times_of(committed, &later),
-        committed.replace(",18,", ",19,")
-    );
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The tables of faults and of figures in `docs/studies/aerospike.md`, and `results/reference/aerospike-bugs.csv`.
+//! The tables of faults and of figures in `docs/studies/aerospike.md`.
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
@@ -6,18 +6,15 @@ use std::ops::{Range, RangeInclusive};
 use atropos::base::{Seed, SimDuration, SimTime};
 use atropos::check::Verdict;
 use atropos::history::Completion;
-use atropos::protocols::aerospike::BUGS;
 use atropos::registry;
 use atropos::run::Outcome;
 use atropos::scenario::Scenario;
 
-use super::estimate_median_seeds;
 use crate::support::golden::Mode;
 use crate::support::{parallel, read_file, shipped};
 
 pub(crate) const MANUAL: &str = "docs/studies/aerospike.md";
 const BUG_PAGE: &str = "docs/studies/bugs/aerospike.md";
-pub(crate) const BUG_TABLE: &str = "results/reference/aerospike-bugs.csv";
 
 pub(crate) fn update_faults(mode: Mode) -> Result<(), String> {
     let [sc, ap] = measure_faults(100);
@@ -27,12 +24,6 @@ pub(crate) fn update_faults(mode: Mode) -> Result<(), String> {
 
 pub(crate) fn update_figures(mode: Mode) -> Result<(), String> {
     mode.rows(MANUAL, "| figure | derivation", &measure_figures(200))
-}
-
-pub(crate) fn update_bugs(mode: Mode) -> Result<(), String> {
-    let header = "bug,own_seeds,own_failures,own_median,hunt_seeds,hunt_failures,hunt_median\n";
-    let rows = parallel::map(BUGS, &|bug| measure_bug(bug.name));
-    mode.file(BUG_TABLE, &format!("{header}{}", rows.concat()))
 }
 
 pub(crate) fn run(scenario: &Scenario, seed: u64) -> Outcome {
@@ -462,39 +453,4 @@ pub(crate) fn check_bug_scenario(bug: &str, correct_seeds: Range<u64>) -> Scenar
         run_valid(&correct, seed);
     }
     scenario
-}
-
-/// The random search for `bug`, with the bug enabled.
-pub(crate) fn read_hunt(bug: &str) -> Scenario {
-    let mode = if bug == "aerospike/skips-replication" {
-        "ap"
-    } else {
-        "sc"
-    };
-    let set = [
-        format!("bugs=['{bug}']"),
-        format!("aerospike.mode='{mode}'"),
-    ];
-
-    shipped::scenario("hunt/aerospike", &set)
-}
-
-/// Returns the row of `bug`.
-fn measure_bug(bug: &str) -> String {
-    let (failures, own) = count_failures(&check_bug_scenario(bug, 0..50), 50);
-    assert!(failures >= 5, "{bug}: caught by {failures} of 50 seeds");
-
-    let (_, hunt) = count_failures(&read_hunt(bug), 200);
-    format!("{bug},{own},{hunt}\n")
-}
-
-/// Returns the number of failures among `seeds` seeds, and the cells for seeds, failures and
-/// median.
-fn count_failures(scenario: &Scenario, seeds: u64) -> (u64, String) {
-    let fails = |seed: &u64| find_violated_check(scenario, *seed).is_some();
-    let failures = (0..seeds).filter(fails).count() as u64;
-    let median = estimate_median_seeds(failures, seeds);
-    let median = median.map_or(String::new(), |median| median.to_string());
-
-    (failures, format!("{seeds},{failures},{median}"))
 }

@@ -1,22 +1,18 @@
-//! The tables of faults, outages and derived figures in `docs/studies/arangodb.md`, and
-//! `results/reference/arangodb-bugs.csv`.
+//! The tables of faults, outages and derived figures in `docs/studies/arangodb.md`.
 
 use std::ops::{Range, RangeInclusive};
 
 use atropos::base::{Seed, SimDuration};
 use atropos::check::Verdict;
 use atropos::history::Kind;
-use atropos::protocols::arangodb::BUGS;
 use atropos::registry;
 use atropos::run::Outcome;
-use atropos::scenario::Scenario;
 
-use super::{estimate_median_seeds, format_counts, summarise};
+use super::{format_counts, summarise};
 use crate::support::golden::Mode;
 use crate::support::{parallel, shipped};
 
 const MANUAL: &str = "docs/studies/arangodb.md";
-pub(crate) const BUG_TABLE: &str = "results/reference/arangodb-bugs.csv";
 
 pub(crate) fn update_faults(mode: Mode) -> Result<(), String> {
     mode.rows(MANUAL, "| scenario | fault |", &check_faults(200))
@@ -36,13 +32,6 @@ pub(crate) fn update_outages(mode: Mode) -> Result<(), String> {
 
 pub(crate) fn update_figures(mode: Mode) -> Result<(), String> {
     mode.rows(MANUAL, "| figure | derivation", &check_figures(100))
-}
-
-pub(crate) fn update_bugs(mode: Mode) -> Result<(), String> {
-    let header =
-        "bug,own_seeds,own_failures,own_median,hunt,hunt_seeds,hunt_failures,hunt_median\n";
-    let rows = parallel::map(BUGS, &|bug| measure_bug(bug.name));
-    mode.file(BUG_TABLE, &format!("{header}{}", rows.concat()))
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -430,18 +419,6 @@ pub(crate) fn check_faults(seeds: u64) -> String {
     FAULTS.iter().map(check).collect()
 }
 
-/// Returns the random search for `bug`. Some bugs need roles or events that `hunt/arangodb` lacks.
-fn choose_hunt(bug: &str) -> &'static str {
-    match bug.trim_start_matches("arangodb/") {
-        "secondary-skips-changes" | "isolated-primary-writes" => "hunt/arangodb-async",
-        "refuses-newer-version" => "hunt/arangodb-scheduler",
-        "creation-undoes-failover" => "hunt/arangodb-bootstrap",
-        "snapshot-in-two-steps" => "hunt/arangodb-agency",
-        "empty-leader-wipes-followers" => "hunt/arangodb-disks",
-        _ => "hunt/arangodb",
-    }
-}
-
 /// Returns the row of the scenario `name` in the table of outages.
 fn measure_outages(name: &str) -> String {
     let runs = run_seeds(name, 100);
@@ -458,36 +435,4 @@ fn measure_outages(name: &str) -> String {
         cells.join(" | "),
         format_counts(timeouts)
     )
-}
-
-/// The random search for `bug`, with the bug enabled.
-pub(crate) fn read_hunt(bug: &str) -> Scenario {
-    shipped::scenario(choose_hunt(bug), &[format!("bugs=['{bug}']")])
-}
-
-/// Returns the row of `bug`.
-fn measure_bug(bug: &str) -> String {
-    let scenario = shipped::scenario(&format!("bugs/{bug}"), &[]);
-    let (failures, own) = count_failures(&scenario, 50, 50);
-    assert!(failures >= 10, "{bug}: caught by {failures} of 50 seeds");
-
-    let (_, hunt) = count_failures(&read_hunt(bug), 1_000, 10);
-    format!("{bug},{own},{},{hunt}\n", choose_hunt(bug))
-}
-
-/// Runs seeds until either limit is reached. Returns the number of failures, and the cells for
-/// seeds, failures and median.
-fn count_failures(scenario: &Scenario, max_seeds: u64, max_failures: u64) -> (u64, String) {
-    let mut seeds = 0;
-    let mut failures = 0;
-    while seeds < max_seeds && failures < max_failures {
-        let outcome = registry::run(scenario, Seed(seeds), &mut ());
-        failures += u64::from(outcome.violation().is_some());
-        seeds += 1;
-    }
-
-    let Some(median) = estimate_median_seeds(failures, seeds) else {
-        panic!("{} misses {:?}", scenario.name, scenario.bugs);
-    };
-    (failures, format!("{seeds},{failures},{median}"))
 }

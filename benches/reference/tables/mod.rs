@@ -8,19 +8,11 @@ pub(crate) mod aerospike;
 pub(crate) mod arangodb;
 pub(crate) mod faults;
 pub(crate) mod fencing;
-pub(crate) mod hunts;
 pub(crate) mod losses;
 pub(crate) mod papers;
 pub(crate) mod zookeeper;
 
 use atropos::run::Outcome;
-
-/// The number of seeds after which half of all searches would have found a bug, if `failures` of
-/// `seeds` runs find it. `None` if that takes more than `seeds`.
-fn estimate_median_seeds(failures: u64, seeds: u64) -> Option<i32> {
-    let miss = 1.0 - failures as f64 / seeds as f64;
-    (1..=seeds as i32).find(|tries| miss.powi(*tries) <= 0.5)
-}
 
 /// Returns the minimum, the median and the maximum.
 fn summarise(outcomes: &[Outcome], measure: impl Fn(&Outcome) -> Option<u64>) -> Option<[u64; 3]> {
