@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 
 use super::run_options::RunOptions;
-use super::sweep::{ScenarioSweep, StopReason, SweepPlan, SweepScenario, SweepTable};
+use super::sweep::{
+    ScenarioSweep, StopReason, SweepPlan, SweepScenario, SweepTable, has_short_report,
+};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::base::pluralize;
 use crate::report::palette::{WARNING, style_text};
@@ -47,12 +49,20 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
 
     session.exit_code = ExitCode::Success;
     let mut result = Ok(());
-    let sweeps = read_shard_files(&paths)?;
+    let mut sweeps = read_shard_files(&paths)?;
+    if has_short_report(session) {
+        sweeps.sort_by_key(|shards| !shards.iter().any(has_failure));
+    }
 
     // From here on there are `.partial` files, which the default effect of a signal would leave
     // behind.
     session.interrupt.listen_for_signals()?;
     for (merged, shards) in sweeps.iter().enumerate() {
+        if merged > 0 && has_short_report(session) {
+            // The report that follows handles a write error.
+            let _ = writeln!(session.choose_output_stream());
+        }
+
         match merge_shards_of_sweep(args, shards, sweeps.len() > 1, session) {
             // If stdout is closed, the tables of the remaining sweeps are still written.
             Err(CommandError::ClosedPipe) => result = Err(CommandError::ClosedPipe),
@@ -70,6 +80,11 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
     }
 
     result
+}
+
+fn has_failure(shard: &ShardFile) -> bool {
+    let mut records = shard.regressions.iter().chain(&shard.records);
+    records.any(|record| record.ending.is_failure())
 }
 
 /// The shards of a sweep can be in several folders.
@@ -158,6 +173,7 @@ fn merge_shards_of_sweep(
         sweep.table = Some(SweepTable::new(&plan, subject)?);
     } else {
         sweep.stop_reason = Some(StopReason::ShardsMissing);
+        sweep.missing_shards = missing;
     }
 
     let regressions = list_regressions_without_row(shards)
@@ -198,8 +214,6 @@ fn merge_shards_of_sweep(
     if args.json {
         printed = printed.and_then(|()| session.write_json(&sweep.summary()));
     }
-
-    printed = printed.and_then(|()| session.choose_output_stream().write_all(missing.as_bytes()));
 
     // `print_report` sets the exit code, so the command calls `print_report` even after a write
     // error.

@@ -13,7 +13,7 @@ use super::figures::{
     OptionalFigure, RunFigures, nest_figures, repeats_account,
 };
 use super::{Json, Table, ValueHistogram, format_counter_name};
-use crate::base::{ForkedSeed, pluralize};
+use crate::base::{ForkedSeed, SimDuration, pluralize};
 use crate::check::Measure;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -246,13 +246,23 @@ impl FigureStatistics {
             text += &format!("{line}\n");
         }
 
+        for note in self.list_notes_on_old_shards() {
+            text += &format!("{note}\n");
+        }
+
+        text
+    }
+
+    pub(crate) fn list_notes_on_old_shards(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+
         let old_runs = self.unreported[OptionalFigure::ProtocolCounters as usize];
         if old_runs > 0 {
             let runs = pluralize(old_runs, "run", "runs");
-            text += &format!(
+            notes.push(format!(
                 "losses, outages and protocol counters are {NOT_REPORTED} for {runs} from shards \
-                 of an earlier release\n"
-            );
+                 of an earlier release"
+            ));
         }
 
         let with_clients = self.histogram(FigureGroup::ClientOutage, Longest).total;
@@ -262,10 +272,61 @@ impl FigureStatistics {
             .saturating_sub(with_clients);
         if without_clients > 0 {
             let runs = pluralize(without_clients, "run", "runs");
-            text += &format!("outages of single keys and clients are {NOT_REPORTED} for {runs}\n");
+            notes.push(format!(
+                "outages of single keys and clients are {NOT_REPORTED} for {runs}"
+            ));
         }
 
-        text
+        notes
+    }
+
+    /// Returns the totals of lost writes, if `has_writes`, and of dirty reads.
+    pub(crate) fn summarize_losses(&self, has_writes: bool) -> String {
+        let known = self.count_known_runs(Losses);
+        if known == 0 {
+            return NOT_REPORTED.to_owned();
+        }
+
+        let is_bound = self.has_lower_bound(Losses);
+        let dirty_reads = self.histogram(Losses, FigureField::DirtyReads).sum;
+        let mut text = prefix_lower_bound(
+            is_bound,
+            pluralize(dirty_reads, "dirty read", "dirty reads"),
+        );
+
+        if has_writes {
+            let writes = self
+                .describe_losses()
+                .unwrap_or_else(|| self.describe_total_losses());
+            text = format!("{writes}; {text}");
+        }
+        self.add_number_of_known_runs(&text, known)
+    }
+
+    /// Returns the longest outage of writes, reads, a key and a client, each with its seed.
+    pub(crate) fn summarize_outages(&self) -> String {
+        let known = self.histogram(Outages, Longest).total;
+        if known == 0 {
+            return NOT_REPORTED.to_owned();
+        }
+
+        let operations = FigureGroup::OPERATIONS.map(|(group, name)| (group, name.to_owned()));
+        let subjects = FigureGroup::SUBJECTS.map(|(group, name)| (group, format!("a {name}")));
+        let mut parts = Vec::new();
+
+        for (group, name) in operations.into_iter().chain(subjects) {
+            if let Some((seed, worst)) = self.find_worst_run(group) {
+                let longest = SimDuration::from_ns(worst.get(group, Longest).unwrap_or(0));
+                let is_bound = worst.is_set(group, FigureField::LowerBound);
+                let longest = prefix_lower_bound(is_bound, longest);
+                parts.push(format!("of {name} {longest} (seed {seed})"));
+            }
+        }
+
+        if parts.is_empty() {
+            return self.add_number_of_known_runs("none", known);
+        }
+        self.add_number_of_known_runs(&format!("longest {}", parts.join(", ")), known)
     }
 
     fn is_in_table(&self, group: FigureGroup) -> bool {
@@ -416,18 +477,22 @@ impl FigureStatistics {
             return None;
         }
 
-        let total = prefix_lower_bound(self.has_lower_bound(Losses), lost.sum);
-        let acknowledged = self.histogram(Losses, Acknowledged).sum;
         let runs = format!(
             "{} of {}",
             lost.count_nonzero(),
             pluralize(lost.total, "run", "runs")
         );
 
-        Some(format!(
-            "{total} of {} lost, in {runs}",
-            pluralize(acknowledged, "acknowledged write", "acknowledged writes")
-        ))
+        Some(format!("{}, in {runs}", self.describe_total_losses()))
+    }
+
+    fn describe_total_losses(&self) -> String {
+        let lost = self.histogram(Losses, Lost).sum;
+        let lost = prefix_lower_bound(self.has_lower_bound(Losses), lost);
+        let acknowledged = self.histogram(Losses, Acknowledged).sum;
+        let writes = pluralize(acknowledged, "acknowledged write", "acknowledged writes");
+
+        format!("{lost} of {writes} lost")
     }
 
     pub(crate) fn describe_runs_without_reads(&self) -> Option<String> {

@@ -19,6 +19,15 @@ fn calculate_ratio(part: u64, whole: u64) -> f64 {
     }
 }
 
+/// Rounds down, so that 100% means all runs. Without a space, no line ends before the sign.
+fn format_share_of_runs(tally: &ValueHistogram) -> String {
+    let runs = tally.count_nonzero();
+    match 100 * runs / tally.total.max(1) {
+        0 if runs > 0 => "<1%".to_owned(),
+        percent => format!("{percent}%"),
+    }
+}
+
 /// The verdicts and the counters of many runs.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Statistics {
@@ -157,6 +166,15 @@ impl Statistics {
 
     #[doc(hidden)]
     pub fn format_sweep_statistics(&self, injected: &[FaultCoverage], all_faults: bool) -> String {
+        let verdicts = self.format_verdict_counts();
+        let figures = self.figures().format_tables();
+        let counters = self.create_counter_table(injected, all_faults);
+        let elections = self.elections.create_election_table();
+
+        format!("{verdicts}\n\n{figures}\n{counters}{elections}")
+    }
+
+    pub(crate) fn format_verdict_counts(&self) -> String {
         let runs = self.runs();
         let part = |(verdict, count): (Verdict, u64)| {
             let text = format!(
@@ -176,14 +194,57 @@ impl Statistics {
             (Verdict::Unknown, self.unknown),
         ];
         let counts = counts.map(part).join(", ");
-        let elections = self.elections.create_election_table();
-        let seeds = pluralize(runs, "seed", "seeds");
-        let figures = self.figures().format_tables();
+        format!("{}: {counts}", pluralize(runs, "seed", "seeds"))
+    }
 
-        format!(
-            "{seeds}: {counts}\n\n{figures}\n{}{elections}",
-            self.create_counter_table(injected, all_faults)
-        )
+    fn find_counter(&self, name: &str) -> Option<&ValueHistogram> {
+        let mut all = self.counters.iter().flatten();
+        all.find(|(own, _)| *own == name).map(|(_, tally)| tally)
+    }
+
+    /// Says whether the runs did enough to show a bug.
+    pub(crate) fn summarize_work(&self) -> String {
+        let mut names = vec!["operations ok"];
+        if self.figures().reports(OptionalFigure::LeaderTerms) {
+            names.push("leader terms");
+        }
+        if self.figures().reports(OptionalFigure::ProtocolEvents) {
+            names.push("conflicts");
+        }
+
+        let describe = |name: &str| {
+            let median = self.find_counter(name)?.median()?;
+            Some(format!("{} {median}", format_counter_name(name)))
+        };
+        let medians: Vec<String> = names.into_iter().filter_map(describe).collect();
+        let mut text = format!("median: {}", medians.join(", "));
+
+        if let Some(liveness) = self.find_counter("liveness_demanded") {
+            text += &format!("; liveness checked in {}", format_share_of_runs(liveness));
+        }
+        text
+    }
+
+    /// Lists the counters that show an effect of the `injected` faults, and the skipped faults.
+    pub(crate) fn summarize_faults(&self, injected: &[FaultCoverage]) -> String {
+        let [_, _, faults] = &self.counters;
+        let mut parts = Vec::new();
+
+        for (name, tally) in faults {
+            let is_injected = injected.iter().any(|fault| fault.counter == *name);
+            let is_notable = injected.is_empty() || *name == "misses";
+
+            if is_injected || (is_notable && tally.count_nonzero() > 0) {
+                let median = tally.median().unwrap_or(0);
+                let share = format_share_of_runs(tally);
+                parts.push(format!("{} {median} ({share})", format_counter_name(name)));
+            }
+        }
+
+        if parts.is_empty() {
+            return "all counters are 0".to_owned();
+        }
+        format!("median (in runs): {}", parts.join(", "))
     }
 
     fn create_counter_table(&self, injected: &[FaultCoverage], all_faults: bool) -> Table {

@@ -123,14 +123,10 @@ fn sweep_runs_recorded_regression_seeds_first() {
     let stopped = folder
         .atropos("sweep raft/broken --seeds 0..60 --max-failures 1")
         .with(1);
-    let expected = format!(
-        "\n\
-         1 of 1 regression seed failed; first at seed {first}.\n\
-         \n\
-         verdict  invalid; regression seeds: 1 of 1 failed; "
-    );
-
-    assert!(stopped.out.contains(&expected), "{expected}{}", stopped.out);
+    let answer = format!("1 of 1 regression seed failed; first at seed {first}.\n");
+    let verdict = "\nverdict  invalid; regression seeds: 1 of 1 failed; ";
+    assert!(stopped.out.starts_with(&answer), "{}", stopped.out);
+    assert!(stopped.out.contains(verdict), "{}", stopped.out);
 
     // Only the first shard runs the regression seeds.
     let shard = folder.atropos("sweep raft/broken --seeds 1000..1002 --shard 1/2");

@@ -55,7 +55,7 @@ fn results_do_not_depend_on_threads_or_shards() {
         one.out
     );
     assert!(
-        one.out.contains("\n  election-safety/two-leaders  "),
+        one.out.contains("\nelection-safety/two-leaders in "),
         "{}",
         one.out
     );
@@ -112,6 +112,109 @@ fn results_do_not_depend_on_threads_or_shards() {
         (&"5..65".into(), &"invalid".into())
     );
     assert_eq!(json["kinds"][0]["count"], json["failures"]);
+}
+
+#[test]
+fn valid_sweep_has_its_answer_and_the_evidence() {
+    let folder = Folder::new("short");
+    folder.write("cut.toml", CUT);
+    let short = folder.atropos("sweep cut.toml --seeds 0..4").with(0);
+    let summary: Value = serde_json::from_str(&results(&folder, "cut")[1]).unwrap();
+    let out = &short.out;
+
+    assert!(out.starts_with("No violation in 4 seeds."), "{out}");
+    assert!(out.lines().count() <= 15, "{out}");
+    assert!(out.lines().all(|line| line.len() <= 100), "{out}");
+
+    let median = |name: &str| &summary["coverage"][name]["median"];
+    let acknowledged = &summary["losses"]["acknowledged"]["total"];
+    let worst_seed = summary["outages"]["writes"]["longest_seed"]
+        .as_str()
+        .unwrap();
+    for evidence in [
+        "4 seeds: 4 valid (100.0 %)".to_owned(),
+        format!("operations ok {}, ", median("operations_ok")),
+        format!("leader terms {}, ", median("leader_terms")),
+        format!("messages lost {} (", median("messages_lost")),
+        format!("losses 0 of {acknowledged} acknowledged writes lost"),
+        format!("(seed {worst_seed}), of reads "),
+    ] {
+        assert!(short.unwrapped().contains(&evidence), "{evidence}\n{out}");
+    }
+
+    let long = folder.atropos("sweep cut.toml --seeds 0..4 -v").with(0).out;
+    for table in ["\nprotocol events ", "\nfault counters ", "\nsplit votes "] {
+        assert!(long.contains(table) && !out.contains(table), "{long}{out}");
+    }
+}
+
+#[test]
+fn inconclusive_sweep_says_so_first() {
+    let folder = Folder::new("inconclusive");
+    folder.write("cut.toml", CUT);
+    let command = "sweep cut.toml --seeds 3..5 --set limits.events=50";
+    let out = folder.atropos(command).with(3).out;
+
+    assert!(out.starts_with("Inconclusive. "), "{out}");
+    assert!(out.contains("  unknown    first at seed 0x3;"), "{out}");
+}
+
+const UNMET: &str = "protocol = 'raft'\nlimits.events = 50\nexpect.verdict = 'valid'\n";
+
+#[test]
+fn failed_sweep_begins_with_each_kind_once() {
+    let folder = Folder::new("kinds");
+    folder.write("unmet.toml", UNMET);
+
+    for start in [
+        "3 seeds\n  seed",
+        "3 seeds and 3 regression seeds\n  regression seed",
+    ] {
+        let out = folder.atropos("sweep unmet.toml --seeds 0..3").with(1).out;
+        let paragraphs: Vec<&str> = out.split("\n\n").collect();
+        let kind = format!(
+            "unexpected/unknown in {start} 0x0  unknown, not as expected\n  \
+             atropos replay unmet.toml --seed 0x0"
+        );
+
+        assert_eq!(paragraphs[1], kind, "{out}");
+        assert!(paragraphs[2].starts_with("unmet: raft, "), "{out}");
+    }
+}
+
+#[test]
+fn long_sweep_shows_a_failure_at_once() {
+    let folder = Folder::new("announced");
+    folder.write("unmet.toml", UNMET);
+
+    let command = "sweep unmet.toml --seeds 0..100000000 --max-failures 3";
+    assert_eq!(
+        folder.atropos(command).with(1).err,
+        "found unexpected/unknown\n  seed 0x0  unknown, not as expected\n  \
+         atropos replay unmet.toml --seed 0x0\n\n"
+    );
+}
+
+#[test]
+fn failed_scenarios_are_reported_first() {
+    let folder = Folder::new("order");
+    folder.write("cut.toml", CUT);
+    folder.write("unmet.toml", UNMET);
+
+    let out = folder
+        .atropos("sweep cut.toml unmet.toml --seeds 0..2 --shard 0/1")
+        .with(1)
+        .out;
+    assert!(
+        out.starts_with("Failures in 1 of 2 scenarios: unmet.\n\nunmet: "),
+        "{out}"
+    );
+
+    let out = folder.atropos("merge results").with(1).out;
+    assert!(
+        out.starts_with("unmet: ") && out.contains("\n\ncut: No violation"),
+        "{out}"
+    );
 }
 
 #[test]
@@ -390,15 +493,10 @@ fn sweep_stops_at_max_failures_or_time_limit() {
         let row = ended
             .out
             .lines()
-            .find(|line| line.starts_with("  election-safety/"))
+            .find(|line| line.starts_with("election-safety/"))
             .unwrap();
 
-        assert_eq!(
-            row.split_whitespace().rev().nth(1),
-            Some("2"),
-            "{}",
-            ended.out
-        );
+        assert_eq!(row.split_whitespace().nth(2), Some("2"), "{}", ended.out);
         assert!(
             ended.out.contains("; ended by --max-failures after "),
             "{}",

@@ -115,9 +115,9 @@ fn interrupted_sweep_does_not_replace_complete_results() {
 
     let ended = interrupted(&folder, "sweep calm.toml --seeds 5..1000000 --json");
     let message = "results/calm/sweep.csv is complete and is kept; \
-                   the finished seeds are in results/calm/sweep-part.csv\n";
+                   the finished seeds are in results/calm/sweep-part.csv ";
     let err = String::from_utf8(ended.stderr).unwrap();
-    assert!(err.contains(message), "{err}");
+    assert!(err.replace('\n', " ").contains(message), "{err}");
     assert_eq!(names.map(|name| folder.read(name)), whole);
     assert!(rows(&folder, "results/calm/sweep-part.csv") > 0);
     assert_eq!(json("results/calm/sweep-part.json")["complete"], false);
@@ -153,7 +153,7 @@ fn interrupted_sweep_does_not_replace_complete_results() {
         .with(0);
     assert!(
         other
-            .out
+            .unwrapped()
             .contains("was from another sweep (different ranges of seeds) and is replaced"),
         "{other:#?}"
     );
@@ -246,7 +246,7 @@ fn incomplete_sweep_replaces_outdated_results() {
     let valid = folder
         .atropos("sweep mine.toml --set nodes=5 --for 300ms")
         .with(0);
-    assert!(!valid.out.contains(" is kept"), "{}", valid.out);
+    assert!(!valid.unwrapped().contains(" is kept"), "{}", valid.out);
 
     let names = ["results/mine/sweep.csv", "results/mine/sweep.json"];
     let summary = folder.read(names[1]);
@@ -393,7 +393,7 @@ fn incomplete_sweep_does_not_replace_further_seeds() {
         let note = format!(
             "{table} has further seeds and is kept; the finished seeds are in results/stale/{part}"
         );
-        assert!(ended.out.contains(&note), "{}", ended.out);
+        assert!(ended.unwrapped().contains(&note), "{}", ended.out);
         assert_eq!(folder.read(table), longest);
         assert!(part.is_empty() || rows(&folder, &format!("results/stale/{part}")) > 0);
     }

@@ -1,5 +1,6 @@
 //! `atropos sweep`: runs scenarios with many seeds. `run --seeds` and `merge` also use this module.
 
+mod first_failures;
 mod progress;
 mod table;
 
@@ -21,7 +22,8 @@ use super::{
     CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file,
 };
 use crate::base::{ForkedSeed, Seed, SimTime, pluralize};
-use crate::report::palette::{FAINT, style_text};
+use crate::report::palette::{FAINT, HEADING, style_text};
+use crate::report::wrap::wrap_text;
 use crate::report::{FileBatch, FileError};
 use crate::run::Outcome;
 use crate::scenario::{ProtocolSpec, Scenario};
@@ -29,6 +31,10 @@ use crate::sweep::{
     Guide, Interrupted, MAX_UNDELIVERED, RegressionSeed, Stopwatch, count_available_threads,
     in_batches, keep_memory_between_runs,
 };
+
+/// A longer sweep shows each new kind of failure at once. In a shorter one, the report comes soon
+/// enough.
+const MAX_SILENT_SECONDS: f64 = 5.0;
 
 /// Run many seeds, group the failures and report which faults took effect
 #[derive(Debug, Args)]
@@ -316,24 +322,18 @@ fn open_result_files<'a>(
 /// Results are printed even if they cannot be saved. Results are saved even if stdout is closed.
 fn finish_sweep(
     plan: &SweepPlan,
-    sweeps: Vec<ScenarioSweep<'_>>,
+    mut sweeps: Vec<ScenarioSweep<'_>>,
     stop: SweepEarlyStop,
     seconds: f64,
     session: &mut CommandContext,
 ) -> Result<()> {
     let finished: u64 = sweeps.iter().map(|sweep| sweep.statistics.runs()).sum();
 
-    // The scenarios run in parallel, so only the speed of the whole sweep is known.
-    let own_seconds = (!plan.has_several_scenarios).then_some(seconds);
-
     let mut failure = stop.failure;
-    let mut printed = Ok(());
-    let mut failed = 0;
     let mut notes = Vec::new();
     let mut unsaved = Vec::new();
-    session.exit_code = ExitCode::Success;
 
-    for (mut sweep, subject) in sweeps.into_iter().zip(&plan.scenarios) {
+    for sweep in &mut sweeps {
         sweep.stop_reason = stop.reason;
 
         // The first error of a file takes precedence over all other errors.
@@ -343,20 +343,15 @@ fn finish_sweep(
             failure = Some(CommandError::File(error));
         }
 
-        let (code, _) = sweep.choose_exit_code_and_verdict();
-        if code != ExitCode::Success {
-            failed += 1;
-        }
-
-        if let Err(error) = sweep.print_report(own_seconds, session) {
-            printed = Err(error);
-        }
-
-        match sweep.saved {
-            Some(saved) => notes.extend(saved.notes),
-            None => unsaved.push(&*subject.scenario.name),
+        match &sweep.saved {
+            Some(saved) => notes.extend_from_slice(&saved.notes),
+            None => unsaved.push(sweep.name()),
         }
     }
+
+    session.exit_code = ExitCode::Success;
+    let failed = sweeps.iter().filter(|sweep| !has_passed(sweep)).count() as u64;
+    let printed = print_reports(&sweeps, seconds, session);
 
     match failure {
         None => printed?,
@@ -378,6 +373,63 @@ fn finish_sweep(
     }
 
     Ok(())
+}
+
+/// The short report begins with the answer, so no line may precede it on stdout.
+pub(super) fn has_short_report(session: &CommandContext) -> bool {
+    !session.quiet && !session.verbose
+}
+
+fn has_passed(sweep: &ScenarioSweep<'_>) -> bool {
+    let (code, _) = sweep.choose_exit_code_and_verdict();
+    code == ExitCode::Success
+}
+
+/// Each report contributes to the exit code, so a write error skips none of them.
+fn print_reports(
+    sweeps: &[ScenarioSweep<'_>],
+    seconds: f64,
+    session: &mut CommandContext,
+) -> io::Result<()> {
+    // Several scenarios run in parallel, so only the speed of the whole sweep is known.
+    if let [only] = sweeps {
+        return only.print_report(Some(seconds), session);
+    }
+
+    let mut ordered: Vec<_> = sweeps.iter().collect();
+    let mut printed = Ok(());
+    if has_short_report(session) {
+        ordered.sort_by_key(|sweep| (!sweep.has_failures(), has_passed(sweep)));
+
+        let sentence = wrap_text(&state_result_of_scenarios(sweeps), session.text_width());
+        let sentence = style_text(HEADING, sentence);
+        printed = writeln!(session.choose_output_stream(), "{sentence}");
+    }
+
+    for sweep in ordered {
+        if has_short_report(session) {
+            printed = printed.and(writeln!(session.choose_output_stream()));
+        }
+        printed = printed.and(sweep.print_report(None, session));
+    }
+
+    printed
+}
+
+fn state_result_of_scenarios(sweeps: &[ScenarioSweep<'_>]) -> String {
+    let count = sweeps.len();
+    let failed = sweeps.iter().filter(|sweep| sweep.has_failures());
+    let names: Vec<&str> = failed.map(ScenarioSweep::name).collect();
+
+    if !names.is_empty() {
+        let list = names.join(", ");
+        return format!("Failures in {} of {count} scenarios: {list}.", names.len());
+    }
+
+    match sweeps.iter().filter(|sweep| !has_passed(sweep)).count() {
+        0 => format!("No failure in {count} scenarios."),
+        others => format!("No seed failed, but {others} of {count} scenarios did not pass."),
+    }
 }
 
 fn report_closed_output(
@@ -509,7 +561,11 @@ fn run_all_seeds(
 
     keep_memory_between_runs();
 
+    let turns = plan.scenarios.len() as u64;
+    let count = first.len() as u64 + plan.seeds.count * turns;
+
     let mut failed = 0;
+    let mut has_unannounced_failure = false;
     let mut has_reported_memory_limit = false;
     let deliver = |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
         let Some(mut execution) = execution? else {
@@ -579,11 +635,17 @@ fn run_all_seeds(
             });
         }
 
+        has_unannounced_failure |= similar == 1;
+        if has_unannounced_failure && is_long_sweep(plan, index + 1, count, watch) {
+            has_unannounced_failure = false;
+            for sweep in sweeps.iter_mut() {
+                bar.suspend(|| sweep.announce_failures(session));
+            }
+        }
+
         Ok(())
     };
 
-    let turns = plan.scenarios.len() as u64;
-    let count = first.len() as u64 + plan.seeds.count * turns;
     let window = if plan.is_guided {
         (Guide::LAG * turns) as usize
     } else {
@@ -592,6 +654,13 @@ fn run_all_seeds(
 
     bar.inc_length(first.len() as u64);
     in_batches(count, threads, window, work, deliver)
+}
+
+/// Estimates the duration of all `count` runs from that of the `finished` ones.
+fn is_long_sweep(plan: &SweepPlan, finished: u64, count: u64, watch: Stopwatch) -> bool {
+    let estimate = watch.elapsed_seconds() * count as f64 / finished as f64;
+    let seconds = plan.seconds.map_or(estimate, |limit| limit.min(estimate));
+    finished < count && seconds > MAX_SILENT_SECONDS
 }
 
 fn format_progress(plan: &SweepPlan, failed: u64, watch: Stopwatch) -> String {

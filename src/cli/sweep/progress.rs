@@ -5,8 +5,9 @@ use std::io;
 
 use serde_json::{Map, Value};
 
+use super::first_failures::{FirstFailure, label_seed, shorten_kind_name};
 use super::table::SavedSweep;
-use super::{SweepPlan, SweepScenario, SweepTable};
+use super::{SweepPlan, SweepScenario, SweepTable, has_short_report};
 use crate::base::{ForkedSeed, SimTime, pluralize};
 use crate::check::{Measure, Verdict};
 use crate::cli::execution::{FinishedRun, find_cause_time_of_record, report_nondeterminism};
@@ -17,6 +18,7 @@ use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, re
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
 use crate::report::summary_line::{LevelsOfLosses, format_violation_reason, surround_verdict};
+use crate::report::wrap::{wrap_last_column, wrap_text};
 use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::run::CaveatTally;
 use crate::scenario::LocatedError;
@@ -47,6 +49,8 @@ pub(crate) struct ScenarioSweep<'a> {
     /// `None` until the table has been saved.
     pub(super) saved: Option<SavedSweep>,
     pub(crate) stop_reason: Option<StopReason>,
+    /// Has a line for each shard that `atropos merge` lacks.
+    pub(crate) missing_shards: String,
     verbose: bool,
     /// In a guided sweep, describes the abstract states that the runs reached.
     pub(super) state_coverage: Option<String>,
@@ -81,6 +85,10 @@ pub(crate) struct ScenarioSweep<'a> {
     /// The time of the cause, for the first seed of each kind of failure. To record each further
     /// seed would make a sweep with many failures twenty times slower.
     cause_times: BTreeMap<ForkedSeed, SimTime>,
+    /// It is empty with `--quiet` and `--verbose`, which print each failure at once.
+    first_failures: Vec<FirstFailure>,
+    /// The number of `first_failures` that stderr has shown during the sweep.
+    announced_failures: usize,
 }
 
 #[derive(Default)]
@@ -93,6 +101,7 @@ struct SeedCounts {
     lost_histories: u64,
     sim_seconds: f64,
     first_failure: Option<ForkedSeed>,
+    first_unknown: Option<ForkedSeed>,
     kinds: FailureKinds,
     /// The kinds of failure that can be shrunk, each with its first seed.
     violations: Vec<(String, ForkedSeed)>,
@@ -113,6 +122,10 @@ impl SeedCounts {
             Ending::Differs => self.mismatches += 1,
         }
 
+        if record.verdict == Verdict::Unknown && self.first_unknown.is_none() {
+            self.first_unknown = Some(record.forked_seed());
+        }
+
         if !record.ending.is_failure() {
             return 0;
         }
@@ -126,12 +139,21 @@ impl SeedCounts {
             .kinds
             .add_with_kind(record.forked_seed(), kind, &record.reason);
 
-        if similar == 1 && record.ending == Ending::Failed && !record.failing_check.is_empty() {
+        if similar == 1 && can_shrink(record) {
             self.violations.push((kind.clone(), record.forked_seed()));
         }
 
         similar
     }
+
+    fn count_failures_of_kind(&self, kind: &str) -> u64 {
+        let found = self.kinds.iter_with_names().find(|(name, _)| *name == kind);
+        found.map_or(0, |(_, failures)| failures.count)
+    }
+}
+
+fn can_shrink(record: &Record) -> bool {
+    record.ending == Ending::Failed && !record.failing_check.is_empty()
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -186,6 +208,7 @@ impl<'a> ScenarioSweep<'a> {
             table: None,
             saved: None,
             stop_reason: None,
+            missing_shards: String::new(),
             verbose,
             state_coverage: None,
             statistics: Statistics::default(),
@@ -203,6 +226,8 @@ impl<'a> ScenarioSweep<'a> {
             regressions_error: None,
             earlier_folders: earlier.collect(),
             cause_times: BTreeMap::new(),
+            first_failures: Vec::new(),
+            announced_failures: 0,
         }
     }
 
@@ -316,17 +341,17 @@ impl<'a> ScenarioSweep<'a> {
             self.cause_times.insert(record.forked_seed(), cause);
         }
 
+        if has_short_report(session) {
+            return self.keep_first_failure(record, execution, is_regression);
+        }
+
         let text = session.choose_output_stream();
         if !record.ending.is_failure() {
             return writeln!(text, "{}", self.format_passed_run(record));
         }
 
         let seed = record.forked_seed();
-        let label = if is_regression {
-            "regression seed"
-        } else {
-            "seed"
-        };
+        let label = label_seed(is_regression);
         let reason = style_text(BAD, &record.reason);
         let replay = self.format_replay_command(&seed);
         let kind = self.name_further_kind(record, is_regression);
@@ -337,6 +362,55 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         text.flush()
+    }
+
+    fn keep_first_failure(
+        &mut self,
+        record: &Record,
+        execution: Option<&FinishedRun>,
+        is_regression: bool,
+    ) -> io::Result<()> {
+        // A regression seed may have shown this kind already.
+        let kind = &record.failure_kind;
+        if self.first_failures.iter().any(|known| known.kind == *kind) {
+            return Ok(());
+        }
+
+        let mut difference = Vec::new();
+        if let Some(mismatch) = execution.and_then(|execution| execution.mismatch.as_ref()) {
+            report_nondeterminism(mismatch, &mut difference)?;
+        }
+
+        let seed = record.forked_seed();
+        self.first_failures.push(FirstFailure {
+            kind: kind.clone(),
+            is_regression,
+            reason: record.reason.clone(),
+            replay: self.format_replay_command(&seed),
+            shrink: can_shrink(record).then(|| self.format_shrink_command(&seed)),
+            difference: String::from_utf8_lossy(&difference).into_owned(),
+            seed,
+        });
+        Ok(())
+    }
+
+    /// Shows on stderr the kinds of failure that were found since the last call.
+    pub(super) fn announce_failures(&mut self, session: &mut CommandContext) {
+        for failure in &self.first_failures[self.announced_failures..] {
+            let text = failure.format_for_progress(session.text_width());
+            // A closed stderr must not stop the sweep.
+            let _ = session.err.write_all(text.as_bytes());
+        }
+
+        self.announced_failures = self.first_failures.len();
+    }
+
+    pub(super) fn has_failures(&self) -> bool {
+        self.seeds.first_failure.is_some() || self.regressions.first_failure.is_some()
+    }
+
+    pub(super) fn name(&self) -> &'a str {
+        &self.subject.scenario.name
     }
 
     /// The messages of two kinds can look alike, so each kind after the first one has its name.
@@ -392,6 +466,11 @@ impl<'a> ScenarioSweep<'a> {
             self.cause_times.get(seed).copied(),
             &options.out,
         )
+    }
+
+    fn format_shrink_command(&self, seed: &ForkedSeed) -> String {
+        let options = self.plan.options;
+        format_shrink_command(&self.subject.named, &options.set, seed, &options.out)
     }
 
     pub(super) fn save_run_data(
@@ -678,12 +757,21 @@ impl<'a> ScenarioSweep<'a> {
         session.exit_code = session.exit_code.choose_worse_exit_code(code);
 
         let is_quiet = session.quiet;
+        let width = session.text_width();
         let text = session.choose_output_stream();
+        let mut closing_sentence = String::new();
+
         if is_quiet {
+            text.write_all(self.missing_shards.as_bytes())?;
             self.write_quiet_summary(text)?;
-        } else {
+        } else if self.verbose {
             self.write_sweep_statistics(text)?;
-            self.print_speed_and_warnings(seconds, text)?;
+            self.print_speed_and_warnings(seconds, width, text)?;
+            closing_sentence = self.format_summary_line();
+        } else {
+            self.write_answer(width, text)?;
+            self.write_evidence(width, text)?;
+            self.print_speed_and_warnings(seconds, width, text)?;
         }
 
         // With `--quiet`, the summary does not repeat the replay command of the first failure.
@@ -692,15 +780,121 @@ impl<'a> ScenarioSweep<'a> {
         } else {
             self.format_first_replay_command()
         };
-        let summary_line = self.format_summary_line();
         let results = self.saved.as_ref().and_then(|saved| saved.path.as_deref());
 
         session.write_verdict_and_paths(
-            &summary_line,
+            &closing_sentence,
             (code, &(name + &verdict)),
             results,
             replay.as_deref(),
         )
+    }
+
+    fn write_answer(&self, width: usize, text: &mut dyn io::Write) -> io::Result<()> {
+        let mut sentence = self.format_scenario_prefix();
+        if let (ExitCode::Unknown, _) = self.choose_exit_code_and_verdict() {
+            sentence += "Inconclusive. ";
+        }
+
+        sentence += &self.state_result();
+        writeln!(
+            text,
+            "{}\n",
+            style_text(HEADING, wrap_text(&sentence, width))
+        )?;
+
+        for failure in self.first_failures.iter().take(MAX_KINDS) {
+            let seeds = self.seeds.count_failures_of_kind(&failure.kind);
+            let regressions = self.regressions.count_failures_of_kind(&failure.kind);
+            writeln!(
+                text,
+                "{}",
+                failure.format_for_report(seeds, regressions, width)
+            )?;
+        }
+
+        let kinds = self.first_failures.len();
+        if kinds > 1 {
+            write_notes_on_kinds(kinds, text)?;
+            writeln!(text)?;
+        }
+        Ok(())
+    }
+
+    /// "No violation" counts only with the work and the faults that the runs had.
+    fn write_evidence(&self, width: usize, text: &mut dyn io::Write) -> io::Result<()> {
+        let verdicts = self.statistics.format_verdict_counts();
+        let title = format!("{}\n{verdicts}", self.format_title());
+        writeln!(text, "{}", wrap_text(&title, width))?;
+
+        if self.seeds.runs == self.seeds.lost_histories {
+            return Ok(());
+        }
+
+        for (label, facts) in self.list_evidence() {
+            let label = style_text(FAINT, format!("  {label:11}"));
+            writeln!(text, "{}", wrap_last_column(&label, &facts, width))?;
+        }
+
+        for note in self.statistics.figures().list_notes_on_old_shards() {
+            writeln!(text, "{}", wrap_text(&note, width))?;
+        }
+
+        if !self.subject.scenario.measures.is_empty() {
+            write!(text, "\n{}", self.format_measurement_table())?;
+        }
+        if let Some(coverage) = &self.state_coverage {
+            write!(text, "\n{}", wrap_text(coverage, width))?;
+        }
+        Ok(())
+    }
+
+    fn list_evidence(&self) -> Vec<(&'static str, String)> {
+        let statistics = &self.statistics;
+        let figures = statistics.figures();
+        let mut lines = Vec::new();
+
+        if let Some(seed) = &self.seeds.first_unknown {
+            lines.push((
+                "unknown",
+                format!("first at seed {seed}; `run --seed {seed}` says why"),
+            ));
+        }
+
+        lines.push(("a run", statistics.summarize_work()));
+        lines.push((
+            "faults",
+            statistics.summarize_faults(&self.list_applicable_faults()),
+        ));
+
+        // The first sentence has the lost writes that no check has noticed.
+        lines.push((
+            "losses",
+            figures.summarize_losses(!self.has_loss_without_violation),
+        ));
+        lines.push(("outages", figures.summarize_outages()));
+
+        if !self.observations.is_empty() {
+            let describe = |event: &EventCoverage| {
+                format!("{event} in {}", pluralize(event.runs, "run", "runs"))
+            };
+            let events: Vec<String> = self.observations.iter().map(describe).collect();
+            lines.push(("sometimes", events.join(", ")));
+        }
+
+        lines
+    }
+
+    fn format_title(&self) -> String {
+        let name = style_text(HEADING, self.name());
+        let protocol = &self.subject.scenario.protocol;
+        format!("{name}: {protocol}, seeds {}", self.format_seed_range())
+    }
+
+    fn list_applicable_faults(&self) -> Vec<FaultCoverage> {
+        let mut faults = FaultCoverage::list_injected_faults(&self.subject.scenario);
+        faults.retain(|fault| self.explain_inapplicable_fault(fault.kind).is_none());
+        faults
     }
 
     fn write_quiet_summary(&self, text: &mut dyn io::Write) -> io::Result<()> {
@@ -732,6 +926,12 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     fn format_summary_line(&self) -> String {
+        let outages = self.statistics.figures().summarize_partial_outages();
+        let outages = outages.filter(|_| self.statistics.invalid == 0);
+        surround_verdict(None, &self.state_result(), &[outages])
+    }
+
+    fn state_result(&self) -> String {
         let first = self.seeds.first_failure.as_ref();
         let unmet = self.describe_unmet_expectations();
         let expected = self
@@ -760,8 +960,7 @@ impl<'a> ScenarioSweep<'a> {
         }
     }
 
-    /// The line omits what only accompanies violations, because the tables above it have all
-    /// figures.
+    /// The line omits what only accompanies violations, because the report has these figures.
     fn add_losses_and_outages(&self, verdict: &str) -> String {
         let figures = self.statistics.figures();
         let losses = if self.has_loss_without_violation {
@@ -775,7 +974,6 @@ impl<'a> ScenarioSweep<'a> {
         if self.statistics.invalid == 0 {
             notes.push(figures.describe_runs_without_reads());
             notes.push(figures.describe_ongoing_outages());
-            notes.push(figures.summarize_partial_outages());
         }
 
         surround_verdict(losses.as_deref(), verdict, &notes)
@@ -795,19 +993,9 @@ impl<'a> ScenarioSweep<'a> {
 
     fn write_sweep_statistics(&self, text: &mut dyn io::Write) -> io::Result<()> {
         let scenario = &self.subject.scenario;
-        let mut injected = FaultCoverage::list_injected_faults(scenario);
-        injected.retain(|fault| self.explain_inapplicable_fault(fault.kind).is_none());
-
-        let table = self
-            .statistics
-            .format_sweep_statistics(&injected, self.verbose);
-        let name = style_text(HEADING, &scenario.name);
-        let seeds = self.format_seed_range();
-        writeln!(
-            text,
-            "{name}: {}, seeds {seeds}\n\n{table}",
-            scenario.protocol
-        )?;
+        let faults = self.list_applicable_faults();
+        let tables = self.statistics.format_sweep_statistics(&faults, true);
+        writeln!(text, "{}\n\n{tables}", self.format_title())?;
 
         if !scenario.measures.is_empty() {
             writeln!(text, "{}", self.format_measurement_table())?;
@@ -847,11 +1035,8 @@ impl<'a> ScenarioSweep<'a> {
         let heading = style_text(HEADING, "to find the cause of each kind");
         writeln!(text, "{heading}")?;
 
-        let options = self.plan.options;
         for (_, seed) in firsts.into_iter().take(MAX_KINDS) {
-            let command =
-                format_shrink_command(&self.subject.named, &options.set, seed, &options.out);
-            writeln!(text, "  {command}")?;
+            writeln!(text, "  {}", self.format_shrink_command(seed))?;
         }
 
         Ok(())
@@ -876,6 +1061,7 @@ impl<'a> ScenarioSweep<'a> {
     fn print_speed_and_warnings(
         &self,
         seconds: Option<f64>,
+        width: usize,
         text: &mut dyn io::Write,
     ) -> io::Result<()> {
         if let Some(seconds) = seconds {
@@ -899,10 +1085,10 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         for note in notes {
-            writeln!(text, "{note}")?;
+            writeln!(text, "{}", wrap_text(&note, width))?;
         }
 
-        Ok(())
+        text.write_all(self.missing_shards.as_bytes())
     }
 
     fn list_notes_on_runs(&self) -> Vec<String> {
@@ -1115,14 +1301,6 @@ impl<'a> ScenarioSweep<'a> {
     }
 }
 
-/// A check that distinguishes no kinds has the name of its only kind, as in `order/order`.
-fn shorten_kind_name(name: &str) -> &str {
-    match name.split_once('/') {
-        Some((check, kind)) if check == kind => check,
-        _ => name,
-    }
-}
-
 fn write_failure_kinds(
     heading: &str,
     kinds: &FailureKinds,
@@ -1141,11 +1319,15 @@ fn write_failure_kinds(
     }
 
     write!(text, "{table}")?;
+    write_notes_on_kinds(count, text)?;
+    writeln!(text)
+}
+
+fn write_notes_on_kinds(count: usize, text: &mut dyn io::Write) -> io::Result<()> {
     if count > 1 {
         let note = "one bug can cause several kinds of failure";
         writeln!(text, "{}", style_text(FAINT, note))?;
     }
-    writeln!(text)?;
 
     if count > MAX_KINDS {
         writeln!(

@@ -1,0 +1,78 @@
+//! Keeps the first failure of each kind. The report of a sweep begins with these failures.
+
+use crate::base::{ForkedSeed, pluralize};
+use crate::report::palette::{BAD, style_text};
+use crate::report::wrap::{wrap_last_column, wrap_text};
+
+pub(super) struct FirstFailure {
+    pub(super) kind: String,
+    pub(super) seed: ForkedSeed,
+    pub(super) is_regression: bool,
+    pub(super) reason: String,
+    pub(super) replay: String,
+    /// Only a violation can be shrunk.
+    pub(super) shrink: Option<String>,
+    /// Shows where a second run of the seed differed. It is empty for other failures.
+    pub(super) difference: String,
+}
+
+impl FirstFailure {
+    /// `seeds` and `regressions` count the failures of this kind.
+    pub(super) fn format_for_report(&self, seeds: u64, regressions: u64, width: usize) -> String {
+        let mut counts = Vec::new();
+        if seeds > 0 {
+            counts.push(pluralize(seeds, "seed", "seeds"));
+        }
+        if regressions > 0 {
+            counts.push(pluralize(
+                regressions,
+                "regression seed",
+                "regression seeds",
+            ));
+        }
+
+        let kind = style_text(BAD, shorten_kind_name(&self.kind));
+        let heading = wrap_text(&format!("{kind} in {}", counts.join(" and ")), width);
+        let mut text = format!("{heading}\n{}", self.format_reason_and_replay(width));
+
+        if let Some(shrink) = &self.shrink {
+            text += &format!("  {shrink}\n");
+        }
+        text + &self.difference
+    }
+
+    pub(super) fn format_for_progress(&self, width: usize) -> String {
+        let kind = style_text(BAD, shorten_kind_name(&self.kind));
+        format!("found {kind}\n{}\n", self.format_reason_and_replay(width))
+    }
+
+    fn format_reason_and_replay(&self, width: usize) -> String {
+        let seed = format!("  {} {}  ", label_seed(self.is_regression), self.seed);
+
+        // The seed of a guided run can fill a line.
+        let reason = if seed.len() > width / 2 {
+            let reason = wrap_last_column("  ", &self.reason, width);
+            format!("{}\n{reason}", seed.trim_end())
+        } else {
+            wrap_last_column(&seed, &self.reason, width)
+        };
+
+        format!("{reason}\n  {}\n", self.replay)
+    }
+}
+
+pub(super) fn label_seed(is_regression: bool) -> &'static str {
+    if is_regression {
+        "regression seed"
+    } else {
+        "seed"
+    }
+}
+
+/// A check that distinguishes no kinds has the name of its only kind, as in `order/order`.
+pub(super) fn shorten_kind_name(name: &str) -> &str {
+    match name.split_once('/') {
+        Some((check, kind)) if check == kind => check,
+        _ => name,
+    }
+}
