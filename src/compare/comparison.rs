@@ -266,15 +266,7 @@ impl Comparison {
     ///
     /// Returns `None` if too few seeds have values. Panics if an index is out of range.
     pub fn contrast(&self, a: usize, b: usize, measure: usize) -> Option<(MeanDifference, usize)> {
-        let a = self.contestants[a].list_values(measure);
-        let b = self.contestants[b].list_values(measure);
-        let both = a.zip(b).filter_map(|(a, b)| a.zip(b));
-        let (a, b): (Vec<f64>, Vec<f64>) = both.unzip();
-
-        Some((
-            MeanDifference::from_samples(&a, &b, Pairing::Paired)?,
-            a.len(),
-        ))
+        self.contestants[a].contrast(&self.contestants[b], measure)
     }
 }
 
@@ -443,6 +435,19 @@ impl ContestantResults {
             Some(value) => *value,
             None => ALL_MEASURES[measure].read_figure(self.figures_by_seed.get(run)?),
         })
+    }
+
+    /// Both contestants must have the same seeds.
+    pub(super) fn contrast(&self, other: &Self, measure: usize) -> Option<(MeanDifference, usize)> {
+        let a = self.list_values(measure);
+        let b = other.list_values(measure);
+        let both = a.zip(b).filter_map(|(a, b)| a.zip(b));
+        let (a, b): (Vec<f64>, Vec<f64>) = both.unzip();
+
+        Some((
+            MeanDifference::from_samples(&a, &b, Pairing::Paired)?,
+            a.len(),
+        ))
     }
 
     /// Returns true if `ALL_MEASURES[measure]` is a lower bound in any run.

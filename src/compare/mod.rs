@@ -10,6 +10,7 @@
 //!
 //! `docs/reference/compare.md` explains the method and its limits.
 
+mod answer;
 mod charts;
 pub mod comparison;
 pub mod document;
@@ -26,6 +27,7 @@ mod stalls;
 pub mod statistics;
 mod summary;
 
+pub(crate) use answer::Standings;
 pub(crate) use charts::LATENCY_PARTS;
 pub use charts::{BY_THROUGHPUT, ComparisonChart, draw_comparison_charts};
 pub use comparison::{Comparison, ContestantResults, LATENCY_STATISTICS, list_available_measures};
@@ -40,10 +42,10 @@ pub use measures::{MEASURES, MeasureId, MeasuredQuantity};
 pub use observation::{Observation, OperationTiming};
 pub(crate) use output::{
     describe_losses, describe_losses_and_outages, describe_skipped_faults, format_details,
-    format_summary, summarize_losses_and_outages,
+    format_short_summary, format_summary, summarize_losses_and_outages,
 };
 pub use output::{format_comparison_tables, format_latency_under_load};
 pub use page::create_html_page;
+pub(crate) use page::create_page_with_answer;
 pub use ranking::describe_contestant_differences;
-pub(crate) use ranking::rank_by_mean_latency;
 pub(crate) use series::{Series, SeriesPoint};

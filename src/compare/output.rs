@@ -1,7 +1,13 @@
 //! Formats the results of a comparison as text: the summary, and the tables of `--verbose`.
 
+use std::ops::Range;
+
+use super::answer::Standings;
 use super::measures::ALL_MEASURES;
-use super::summary::{Column, create_summary_rows, describe_short_outages};
+use super::summary::{
+    Column, create_rows, create_summary_rows, describe_columns_of_zeros, describe_short_outages,
+    list_columns,
+};
 use super::{
     Comparison, ContestantResults, LATENCY_STATISTICS, LoadTestResult, MEASURES, MeasureId,
 };
@@ -10,7 +16,8 @@ use crate::history::shorten_text;
 use crate::monitor::ProtocolEvents;
 use crate::report::accounts::prefix_lower_bound;
 use crate::report::figures::{NOT_REPORTED, repeats_account};
-use crate::report::palette::{HEADING, escape_for_terminal, style_text};
+use crate::report::palette::{FAINT, HEADING, escape_for_terminal, style_text};
+use crate::report::wrap::{wrap_last_column, wrap_text};
 use crate::report::{Table, format_counter_name};
 
 #[doc(hidden)]
@@ -24,8 +31,34 @@ pub fn format_comparison_tables(comparison: &Comparison) -> String {
     text
 }
 
-/// Returns the title and a table with a row for each contestant.
+/// Returns a table with a row for each contestant, what limits its figures, and the title.
+pub(crate) fn format_short_summary(comparison: &Comparison, width: usize) -> String {
+    let contestants = &comparison.contestants;
+    let all: Vec<_> = contestants.iter().collect();
+
+    let mut columns = list_columns(&all);
+    columns.retain(|column| !column.is_always_zero(contestants));
+    let table = fit_text_table(&[create_rows(contestants, &columns)], width);
+
+    let mut notes = Vec::from_iter(describe_columns_of_zeros(&all));
+    notes.extend(describe_short_outages(contestants));
+    notes.extend(Standings::new(comparison).list_caveats());
+
+    let title = wrap_text(&format_title(comparison), width);
+    format!("{table}{}\n{title}", format_notes(&notes, width))
+}
+
+/// Returns the title and a table with all columns.
 pub(crate) fn format_summary(comparison: &Comparison) -> String {
+    let contestants = &comparison.contestants;
+
+    let mut text = format_title(comparison);
+    text += &format_text_table(&[create_summary_rows(contestants)]);
+    text.extend(describe_short_outages(contestants).map(|note| format!("\n{note}\n")));
+    text
+}
+
+fn format_title(comparison: &Comparison) -> String {
     let Comparison {
         contestants,
         seeds,
@@ -47,9 +80,56 @@ pub(crate) fn format_summary(comparison: &Comparison) -> String {
             .map(|description| escape_for_terminal(description) + "\n"),
     );
 
-    text += &format_text_table(&[create_summary_rows(contestants)]);
-    text.extend(describe_short_outages(contestants).map(|note| format!("\n{note}\n")));
     text
+}
+
+/// A wide summary breaks between the figures of speed and those of harm.
+const COLUMNS_UP_TO_THROUGHPUT: usize = 6;
+
+/// Continues the columns that do not fit into `width` in a further table, with the same labels.
+pub(super) fn fit_text_table(tables: &[Vec<Vec<String>>], width: usize) -> String {
+    let format_columns = |columns: Range<usize>| {
+        let select = |row: &Vec<String>| [&row[..1], &row[columns.clone()]].concat();
+        let parts = tables.iter().map(|rows| rows.iter().map(select).collect());
+        format_text_table(&parts.collect::<Vec<_>>())
+    };
+    let fits = |text: &str| {
+        let plain = anstream::adapter::strip_str(text).to_string();
+        plain.lines().all(|line| line.chars().count() <= width)
+    };
+
+    let count = tables[0][0].len();
+    let mut text = String::new();
+    let mut start = 1;
+
+    while start < count {
+        let mut end = count;
+        if start == 1 && !fits(&format_columns(start..end)) {
+            end = end.min(COLUMNS_UP_TO_THROUGHPUT);
+        }
+
+        while end > start + 1 && !fits(&format_columns(start..end)) {
+            end -= 1;
+        }
+
+        text += &format_columns(start..end);
+        start = end;
+    }
+
+    text
+}
+
+/// Returns a paragraph with a line for each note, or nothing without notes.
+pub(super) fn format_notes(notes: &[String], width: usize) -> String {
+    if notes.is_empty() {
+        return String::new();
+    }
+
+    let label = style_text(FAINT, "note  ");
+    let lines = notes
+        .iter()
+        .map(|note| wrap_last_column(&label, note, width));
+    format!("\n{}\n", lines.collect::<Vec<_>>().join("\n"))
 }
 
 /// Aligns the columns of all `tables`. The first row of each is its heading.
@@ -343,22 +423,18 @@ pub(crate) fn summarize_losses_and_outages(comparison: &Comparison) -> String {
 
 /// A contestant with fewer faults may have better results.
 pub(crate) fn describe_skipped_faults(comparison: &Comparison) -> Vec<String> {
-    let runs = comparison.seeds.len();
-    let line = |contestant: &ContestantResults| {
-        let name = shorten_text(&contestant.name);
-        let count = contestant.runs_with_skipped_faults;
-        format!(
-            "{name}: {count} of {} skipped a fault that had no matching target",
-            pluralize(runs, "run", "runs")
-        )
+    let describe = |contestant: &ContestantResults| {
+        let runs = describe_runs_with_skipped_faults(contestant)?;
+        Some(format!("{}: {runs}", shorten_text(&contestant.name)))
     };
 
-    comparison
-        .contestants
-        .iter()
-        .filter(|one| one.runs_with_skipped_faults > 0)
-        .map(line)
-        .collect()
+    comparison.contestants.iter().filter_map(describe).collect()
+}
+
+pub(super) fn describe_runs_with_skipped_faults(contestant: &ContestantResults) -> Option<String> {
+    let count = contestant.runs_with_skipped_faults;
+    let runs = pluralize(contestant.values.len(), "run", "runs");
+    (count > 0).then(|| format!("{count} of {runs} skipped a fault that had no matching target"))
 }
 
 #[doc(hidden)]

@@ -1,28 +1,38 @@
-//! Composes the HTML page of a comparison: the overview and the summary first, then the details.
+//! Composes the HTML page of a comparison: the answer and the summary first, then the details.
 
+use super::answer::Standings;
 use super::charts::{ComparisonChart, LATENCY_PARTS, OUTAGES, OVERVIEW};
 use super::latency_parts::create_tables_of_parts;
-use super::output::{describe_losses, describe_losses_and_outages, describe_skipped_faults};
+use super::output::describe_losses_and_outages;
 use super::ranking::describe_contestant_differences;
 use super::summary::{Column, capitalize, create_summary_rows, describe_short_outages};
 use super::{Comparison, ContestantResults, LATENCY_STATISTICS, MeasureId};
 use crate::base::pluralize;
 use crate::report::accounts::prefix_lower_bound;
 use crate::report::charts::{
-    format_html_figure, format_html_list, format_html_page, format_html_paragraphs,
-    format_html_section, format_html_table,
+    format_html_answer, format_html_figure, format_html_list, format_html_page,
+    format_html_paragraphs, format_html_section, format_html_table,
 };
 
 #[doc(hidden)]
 pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -> String {
+    let answer = Standings::new(comparison).state_result(&[]);
+    create_page_with_answer(comparison, &answer, pictures)
+}
+
+pub(crate) fn create_page_with_answer(
+    comparison: &Comparison,
+    answer: &str,
+    pictures: &[ComparisonChart],
+) -> String {
     let (overview, charts): (Vec<_>, Vec<_>) =
         pictures.iter().partition(|chart| chart.file == OVERVIEW);
 
-    let mut content = String::new();
+    let mut content = format_html_answer(answer);
+    content += &format_html_table(&create_summary_rows(&comparison.contestants));
     for chart in overview {
         content += &format_html_figure(&chart.svg);
     }
-    content += &format_html_table(&create_summary_rows(&comparison.contestants));
     content += &format_html_paragraphs(&describe_runs(comparison));
 
     for chart in charts {
@@ -58,11 +68,8 @@ fn describe_runs(comparison: &Comparison) -> String {
          the same seed, all contestants get the same operations, delays, losses and faults."
     ));
 
-    let notes = [
-        describe_losses(comparison),
-        describe_skipped_faults(comparison),
-    ];
-    paragraphs.extend(notes.into_iter().flatten().map(|line| line + "."));
+    let caveats = Standings::new(comparison).list_caveats();
+    paragraphs.extend(caveats.into_iter().map(|line| line + "."));
     paragraphs.extend(describe_short_outages(&comparison.contestants));
 
     paragraphs.join("\n\n")

@@ -6,17 +6,12 @@ use super::{Comparison, ContestantResults, MEASURES, MeasureId};
 use crate::base::SortIndirectly;
 use crate::history::shorten_text;
 
-/// The title of a ranking, and its sentences.
-pub(crate) type Ranking = (&'static str, Vec<String>);
-
-const MEAN_LATENCY: (MeasureId, &str) = (MeasureId::Mean, "mean latency");
-
 #[doc(hidden)]
 pub fn describe_contestant_differences(
     comparison: &Comparison,
 ) -> Vec<(&'static str, Vec<String>)> {
     const RANKED_MEASURES: [(MeasureId, &str); 3] = [
-        MEAN_LATENCY,
+        (MeasureId::Mean, "mean latency"),
         (MeasureId::P99, "99th percentile of the latency"),
         (MeasureId::Throughput, "throughput"),
     ];
@@ -27,11 +22,6 @@ pub fn describe_contestant_differences(
     rankings
         .filter(|(_, sentences)| !sentences.is_empty())
         .collect()
-}
-
-pub(crate) fn rank_by_mean_latency(comparison: &Comparison) -> Ranking {
-    let (id, title) = MEAN_LATENCY;
-    (title, rank_contestants(comparison, id))
 }
 
 /// A value that consists of stalls and timeouts is not ranked.

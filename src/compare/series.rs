@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use super::output::format_text_table;
+use super::answer::{Standing, Standings};
+use super::output::{fit_text_table, format_notes, format_text_table};
 use super::summary::{self, Column, MAIN_MEASURES, RARE_MEASURES};
 use super::{Comparison, ContestantResults, MeasureId};
 use crate::base::pluralize;
 use crate::monitor::ProtocolEvents;
 use crate::report::charts::{
-    BandChart, BandCurve, format_html_figure, format_html_page, format_html_paragraphs,
-    format_html_section, format_html_table,
+    BandChart, BandCurve, format_html_answer, format_html_figure, format_html_page,
+    format_html_paragraphs, format_html_section, format_html_table,
 };
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
+use crate::report::wrap::wrap_text;
 use crate::scenario::parse_duration;
 
 pub(crate) struct Series<'a> {
@@ -49,15 +51,38 @@ impl<'a> Series<'a> {
         &self.points[0].comparison.scenario
     }
 
-    pub(crate) fn format_text(&self) -> String {
-        let name = style_text(HEADING, escape_for_terminal(self.name()));
-        let mut text = format!("{name}: {}\n", escape_for_terminal(&self.describe_runs()));
+    pub(crate) fn state_result(&self) -> String {
+        self.list_standings().state_effect_of_key(self.keys[0])
+    }
 
-        for line in self.list_introduction() {
-            text += &format!("{}\n", escape_for_terminal(&line));
+    fn list_standings(&self) -> Standings<'a> {
+        let mut standings = Vec::new();
+        for (label, point) in self.list_labels().iter().zip(&self.points) {
+            for one in &point.comparison.contestants {
+                let name = if one.name == *label {
+                    label.clone()
+                } else {
+                    format!("{} with {label}", one.name)
+                };
+                standings.push(Standing::new(&name, one, point.comparison));
+            }
         }
 
-        text += &format_text_table(&self.create_tables());
+        Standings(standings)
+    }
+
+    pub(crate) fn format_short_text(&self, width: usize) -> String {
+        let table = fit_text_table(&self.create_tables(), width);
+
+        let mut notes: Vec<String> = self.list_notes().collect();
+        notes.extend(self.list_standings().list_caveats());
+
+        let title = wrap_text(&self.format_title(), width);
+        format!("{table}{}\n{title}", format_notes(&notes, width))
+    }
+
+    pub(crate) fn format_text(&self) -> String {
+        let mut text = self.format_title() + &format_text_table(&self.create_tables());
         for note in self.list_notes() {
             text += &format!("\n{note}\n");
         }
@@ -65,9 +90,28 @@ impl<'a> Series<'a> {
         text
     }
 
+    fn format_title(&self) -> String {
+        let name = style_text(HEADING, escape_for_terminal(self.name()));
+        let mut text = format!("{name}: {}\n", escape_for_terminal(&self.describe_runs()));
+
+        for line in self.list_introduction() {
+            text += &format!("{}\n", escape_for_terminal(&line));
+        }
+
+        text
+    }
+
     pub(crate) fn create_html_page(&self, charts: &[SeriesChart]) -> String {
-        let mut figures = charts.iter().map(|chart| format_html_figure(&chart.svg));
-        let mut content: String = figures.by_ref().take(2).collect();
+        let mut content = format_html_answer(&self.state_result());
+        for table in self.create_tables() {
+            content += &format_html_table(&table);
+        }
+        for note in self
+            .list_notes()
+            .chain(self.list_standings().list_caveats())
+        {
+            content += &format_html_paragraphs(&note);
+        }
 
         let mut paragraphs = self.list_introduction();
         paragraphs.push(format!(
@@ -77,12 +121,8 @@ impl<'a> Series<'a> {
         ));
         content += &format_html_paragraphs(&paragraphs.join("\n\n"));
 
-        for table in self.create_tables() {
-            content += &format_html_table(&table);
-        }
-        for note in self.list_notes() {
-            content += &format_html_paragraphs(&note);
-        }
+        let mut figures = charts.iter().map(|chart| format_html_figure(&chart.svg));
+        content.extend(figures.by_ref().take(2));
 
         let further: String = figures.collect();
         if !further.is_empty() {
@@ -205,17 +245,9 @@ impl<'a> Series<'a> {
 
     fn list_notes(&self) -> impl Iterator<Item = String> {
         let short_outages = summary::describe_short_outages(self.list_results());
-        self.describe_columns_of_zeros()
+        summary::describe_columns_of_zeros(&self.list_results())
             .into_iter()
             .chain(short_outages)
-    }
-
-    fn describe_columns_of_zeros(&self) -> Option<String> {
-        let mut columns = self.list_columns();
-        columns.retain(|column| column.is_always_zero(self.list_results()));
-
-        let titles: Vec<String> = columns.into_iter().map(Column::format_title).collect();
-        (!titles.is_empty()).then(|| format!("0 in every run: {}", titles.join(", ")))
     }
 
     /// Returns a table for each contestant. The first row of each is its heading.

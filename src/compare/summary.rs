@@ -1,4 +1,4 @@
-//! The table that a comparison begins with: a row for each contestant, with its consistency level
+//! The summary table of a comparison: a row for each contestant, with its consistency level
 //! and the means of its runs. The text, the page, the charts and `--vary` share its columns.
 
 use super::guarantees::NOT_JUDGED;
@@ -59,13 +59,28 @@ pub(super) fn format_row(label: &str, one: &ContestantResults, columns: &[Column
 /// The first row is the heading.
 pub(super) fn create_summary_rows(contestants: &[ContestantResults]) -> Vec<Vec<String>> {
     let columns = list_columns(&contestants.iter().collect::<Vec<_>>());
+    create_rows(contestants, &columns)
+}
 
-    let mut rows = vec![format_heading("contestant", &columns)];
+pub(super) fn create_rows(
+    contestants: &[ContestantResults],
+    columns: &[Column],
+) -> Vec<Vec<String>> {
+    let mut rows = vec![format_heading("contestant", columns)];
     for contestant in contestants {
-        rows.push(format_row(&contestant.name, contestant, &columns));
+        rows.push(format_row(&contestant.name, contestant, columns));
     }
 
     rows
+}
+
+/// Names the columns that a table omits, because they have only zeros.
+pub(super) fn describe_columns_of_zeros(contestants: &[&ContestantResults]) -> Option<String> {
+    let mut columns = list_columns(contestants);
+    columns.retain(|column| column.is_always_zero(contestants.iter().copied()));
+
+    let titles: Vec<String> = columns.into_iter().map(Column::format_title).collect();
+    (!titles.is_empty()).then(|| format!("0 in every run: {}", titles.join(", ")))
 }
 
 /// Returns a sentence if the column `outage` hides the effect of a fault in some run.

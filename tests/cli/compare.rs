@@ -195,6 +195,9 @@ fn regression_against_the_baseline_fails() {
         ended.out
     );
 
+    let answer = "16 runs compared with the baseline: no regression.\n";
+    assert!(ended.out.starts_with(answer), "{}", ended.out);
+
     let slower =
         "compare raft/contest --seeds 0..8 --baseline before.json --set network.latency=2ms";
     let ended = folder.atropos(slower).with(1);
@@ -262,6 +265,11 @@ fn failed_seeds_are_excluded_from_the_comparison() {
     );
 
     let ended = folder.atropos("compare raft/wrong --seeds 0..10").with(1);
+    assert!(
+        ended.out.starts_with("Runs of hasty failed; "),
+        "{}",
+        ended.out
+    );
     assert!(ended.out.contains("hasty failed in"), "{}", ended.out);
     assert!(
         ended
@@ -284,6 +292,9 @@ fn increasing_load_saturates_the_cluster() {
         "{}",
         ended.out
     );
+
+    let answer = "Under load, the highest served rate ranges from ";
+    assert!(ended.out.starts_with(answer), "{}", ended.out);
 
     let rows = folder.read("results/raft/contest/load.csv");
     let served: Vec<f64> = rows

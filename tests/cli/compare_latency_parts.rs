@@ -29,7 +29,10 @@ fn read_contestants(folder: &Folder) -> Value {
 #[test]
 fn every_output_has_the_parts_of_a_write() {
     let folder = create_folder();
-    let out = folder.atropos("compare a.toml --seeds 0..1").with(0).out;
+    let out = folder
+        .atropos("compare a.toml --seeds 0..1 --latency-parts")
+        .with(0)
+        .out;
 
     let (_, table) = out.split_once("\nwhere the time goes").expect(&out);
     let row = table
@@ -89,7 +92,7 @@ fn option_limits_the_seeds_and_changes_no_measure() {
     let folder = create_folder();
     let command = "compare a.toml --seeds 0..6";
 
-    let out = folder.atropos(command).with(0).out;
+    let out = folder.atropos(&format!("{command} --verbose")).with(0).out;
     assert!(out.contains(" over the first 5 of 6 seeds\n"), "{out}");
 
     folder

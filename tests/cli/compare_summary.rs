@@ -30,15 +30,21 @@ pub(crate) fn find_cell<'a>(out: &'a str, name: &str, title: &str) -> &'a str {
         cells.filter(|cell| !cell.is_empty()).collect()
     };
 
-    let table: Vec<_> = out
-        .split("\n\n")
-        .nth(1)
-        .expect(out)
-        .lines()
-        .map(split)
-        .collect();
-    let column = table[0].iter().position(|cell| *cell == title).expect(out);
-    table.iter().find(|row| row[0] == name).expect(out)[column]
+    // A wide table continues in the next paragraph.
+    for paragraph in out.split("\n\n").skip(1).take(2) {
+        let table: Vec<_> = paragraph.lines().map(split).collect();
+        if let Some(column) = table[0].iter().position(|cell| *cell == title) {
+            return table.iter().find(|row| row[0] == name).expect(out)[column];
+        }
+    }
+
+    panic!("no column {title} in {out}")
+}
+
+/// Returns the first paragraph as one line.
+pub(crate) fn find_answer(out: &str) -> String {
+    let (answer, _) = out.split_once("\n\n").expect(out);
+    answer.replace('\n', " ")
 }
 
 fn list_sentences<'a>(out: &'a str, title: &str) -> Vec<&'a str> {
@@ -59,16 +65,15 @@ fn ranking_says_that_reads_can_be_stale() {
     let folder = open_case();
     let command = "compare a.toml --seeds 0..5 --threads 1";
 
-    let out = folder.atropos(command).with(0).out;
-    let [sentence] = list_sentences(&out, "mean latency")[..] else {
-        panic!("{out}")
-    };
-    assert!(sentence.starts_with("zookeeper ran "), "{out}");
+    let sentence = find_answer(&folder.atropos(command).with(0).out);
     assert!(
-        sentence.ends_with(&format!("than raft, but {CAVEAT}")),
-        "{out}"
+        sentence.starts_with("In mean latency, zookeeper ran "),
+        "{sentence}"
     );
-    assert!(folder.read("results/a/compare.html").contains(sentence));
+    assert!(
+        sentence.ends_with(&format!("than raft, but {CAVEAT}.")),
+        "{sentence}"
+    );
 
     // The caveat does not depend on the winner.
     let out = folder.atropos(&format!("{command} --verbose")).with(0).out;
@@ -91,11 +96,14 @@ fn ranking_knows_guarantees_that_no_check_asks_for() {
         find_cell(&out, "raft", "consistency"),
         "linearizable-writes"
     );
-    assert!(out.contains("the reads of zookeeper can be stale"), "{out}");
+    assert!(
+        find_answer(&out).contains("the reads of zookeeper can be stale"),
+        "{out}"
+    );
 
     let equal = "--set zookeeper.reads=write";
     let out = folder.atropos(&format!("{command} {equal}")).with(0).out;
-    assert!(out.contains(" times faster than zookeeper\n"), "{out}");
+    assert!(out.contains(" times faster than zookeeper.\n"), "{out}");
 }
 
 #[test]
@@ -107,10 +115,10 @@ fn ranking_names_possible_losses_without_a_fault() {
     );
 
     let out = folder.atropos("compare a.toml --seeds 0..5").with(0).out;
-    assert_eq!(find_cell(&out, "hasty", "lost writes"), "0");
+    assert!(out.contains("0 in every run: lost writes"), "{out}");
     assert_eq!(find_cell(&out, "hasty", "consistency"), "can lose writes");
     assert!(
-        out.contains(" faster than safe, but hasty can lose acknowledged writes\n"),
+        find_answer(&out).ends_with(" than safe, but hasty can lose acknowledged writes."),
         "{out}"
     );
 }
@@ -128,6 +136,10 @@ fn summary_names_a_level_that_was_violated() {
     assert_eq!(
         find_cell(&out, "zookeeper", "consistency"),
         "violates linearizable"
+    );
+    assert!(
+        find_answer(&out).ends_with("; zookeeper had invalid runs, as expected."),
+        "{out}"
     );
 }
 
@@ -158,7 +170,7 @@ fn queueing_at_a_slow_server_is_ranked() {
 fn summary_has_the_figures_of_the_json() {
     let folder = open_case();
     let out = folder
-        .atropos(&format!("compare a.toml --seeds 0..2 {STALE_READS}"))
+        .atropos(&format!("compare a.toml --seeds 0..2 -v {STALE_READS}"))
         .with(0)
         .out;
     let json: Value = serde_json::from_str(&folder.read("results/a/compare.json")).unwrap();
@@ -213,6 +225,7 @@ fn only_verbose_output_has_the_details() {
         "\noutages: none in any run\n",
         "\nmerged latency in ms ",
         "\nwork ",
+        "\nwhere the time goes",
         "\nprotocol counters ",
     ] {
         assert!(
@@ -223,34 +236,35 @@ fn only_verbose_output_has_the_details() {
 }
 
 #[test]
-fn page_begins_with_a_picture() {
+fn page_begins_with_the_answer_and_the_summary() {
     let folder = open_case();
-    folder
-        .atropos("compare a.toml --seeds 0..1 --set duration=1s")
-        .with(0);
+    let command = "compare a.toml --seeds 0..1 --set duration=1s";
+    let answer = find_answer(&folder.atropos(command).with(0).out);
+
+    // One seed shows no winner.
+    assert!(
+        answer.starts_with("The mean latency ranges from "),
+        "{answer}"
+    );
 
     let page = folder.read("results/a/compare.html");
     let overview = folder.read("results/a/overview.svg");
     assert!(page.contains(&format!(
-        "</h1>\n<figure>\n{overview}</figure>\n<div class=\"table\">"
+        "</h1>\n<p><strong>{answer}</strong></p>\n<div class=\"table\">"
     )));
+    assert!(page.contains(&format!("</table></div>\n<figure>\n{overview}")));
     assert!(overview.contains(">sequential<") && overview.contains(">linearizable<"));
 }
 
 #[test]
-fn readme_shows_the_output_of_its_comparison() {
+fn guide_shows_the_output_of_its_comparison() {
     const COMMAND: &str = "compare compare/wan3 --seeds 0..5";
-    let out = Folder::new("readme").atropos(COMMAND).with(0).out;
+    let out = Folder::new("guide").atropos(COMMAND).with(0).out;
 
     let paragraphs: Vec<&str> = out.split("\n\n").collect();
-    let [_, summary, parts, ranking, ..] = paragraphs[..] else {
-        panic!("{out}")
-    };
-    let (mean_parts, _) = parts.split_once("slowest 1 %").expect(&out);
-
-    let excerpt = format!("…\n{summary}\n\n{mean_parts}…\n{ranking}\n");
+    let excerpt = format!("{}\n…\n", paragraphs[..3].join("\n\n"));
     golden::check_block(
-        "README.md",
+        "docs/guides/compare.md",
         &format!("$ atropos {COMMAND}"),
         "```",
         &excerpt,
@@ -283,12 +297,75 @@ fn outages_below_the_limit_make_the_mean_a_bound() {
 }
 
 #[test]
+fn answer_is_about_outages_if_most_runs_have_one() {
+    let folder = create_folder(
+        "protocol = 'raft'\nnodes = 3\nduration = '3s'\nclients.timeout = '500ms'\n\
+         [[contestant]]\nname = 'all-nodes-pause-for-one-second'\n\
+         faults = [{ kind = 'pause', target = 'all', at = '1s', for = '1s' }]\n\
+         [[contestant]]\nname = 'calm'\n",
+    );
+    let out = folder.atropos("compare a.toml --seeds 0..5").with(0).out;
+
+    let name = "all-nodes-pause-for-one-second";
+    let outage = find_cell(&out, name, "outage");
+    assert_eq!(
+        find_answer(&out),
+        format!(
+            "The longest outage of an average run ranges from 0 for calm to {outage} for {name}."
+        )
+    );
+    assert!(
+        out.contains(&format!("{name}: stalls and timeouts")),
+        "{out}"
+    );
+
+    // The columns continue in a second table.
+    assert_eq!(out.matches("\ncontestant ").count(), 2, "{out}");
+    assert!(out.lines().all(|line| line.len() <= 100), "{out}");
+}
+
+#[test]
+fn fact_about_all_contestants_is_said_once() {
+    let folder = create_folder(
+        "duration = '1s'\nclients.cas = 0\n\
+         faults = [{ kind = 'crash', target = 'leader', at = '1ms' }]",
+    );
+    let command = "compare a.toml --protocols raft,abd --seeds 0..2";
+    let out = folder.atropos(command).with(0).out;
+
+    assert!(out.contains("in all rows: 2 of 2 runs skipped a "), "{out}");
+    assert_eq!(out.matches("skipped").count(), 1, "{out}");
+}
+
+#[test]
+fn answer_names_the_contestant_that_lost_writes() {
+    let folder = create_folder(
+        "protocol = 'arangodb'\nduration = '45s'\nclients.think = '500ms'\n\
+         arangodb = { dbservers = 2, shards = 1 }\n\
+         faults = [{ kind = 'crash', target = 6, at = '5s' }, \
+         { kind = 'replace', target = 5, at = '44s', for = '500ms' }]\n\
+         contestant = [{ name = 'wc1', arangodb.write_concern = 1 }, \
+         { name = 'wc2', arangodb.write_concern = 2 }]",
+    );
+    let out = folder.atropos("compare a.toml --seeds 0..1").with(0).out;
+
+    assert!(
+        find_answer(&out).ends_with("; wc1 lost acknowledged writes."),
+        "{out}"
+    );
+    assert!(
+        out.contains("wc1: where writes were lost, the level checked was "),
+        "{out}"
+    );
+}
+
+#[test]
 fn level_that_was_not_judged_keeps_the_first_rank() {
     let folder = create_folder(
         "duration = '3s'\nclients = { reads = 0, cas = 0 }\ncontestant = [\
          { protocol = 'paxos', network.latency = '20ms' }, { protocol = 'raft' }, { protocol = 'abd' }]",
     );
-    let out = folder.atropos("compare a.toml --seeds 0..5").with(0).out;
+    let out = folder.atropos("compare a.toml --seeds 0..5 -v").with(0).out;
     assert_eq!(find_cell(&out, "raft", "consistency"), "not judged");
 
     let sentences = list_sentences(&out, "mean latency");

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use serde_json::{Value, json};
 
-use crate::compare_summary::find_cell;
+use crate::compare_summary::{find_answer, find_cell};
 use crate::folder::{Ended, Folder};
 use crate::support::read_file;
 
@@ -120,12 +120,12 @@ fn single_protocol_gets_a_table_and_confidence_bands() {
     let command = "compare alone.toml --seeds 0..5 --vary network.latency=1ms,5ms";
     let out = folder.atropos(command).with(0).out;
     assert!(
-        out.starts_with("alone: 2 values of network.latency, 5 seeds, 1s each "),
+        out.contains("\nalone: 2 values of network.latency, 5 seeds, 1s each "),
         "{out}"
     );
 
     assert!(
-        out.contains("\n0 in every run: lost writes, stale reads"),
+        out.contains("\nnote  0 in every run: lost writes, stale reads"),
         "{out}"
     );
 
@@ -140,6 +140,14 @@ fn single_protocol_gets_a_table_and_confidence_bands() {
             "{out}"
         );
     }
+
+    let [low, high] = ["1ms", "5ms"].map(|label| find_cell(&out, label, "mean"));
+    let answer = format!(
+        "As network.latency varies, the mean latency ranges from {low} for raft with 1ms \
+         to {high} for raft with 5ms."
+    );
+    assert_eq!(find_answer(&out), answer);
+    assert!(folder.read("results/alone/vary.html").contains(&answer));
 
     let chart = folder.read("results/alone/vary-latency_mean_ms.svg");
     assert_eq!(chart.matches("<polygon class=\"confidence").count(), 1);
@@ -311,7 +319,7 @@ fn run_example(name: &str) -> Value {
         .find_map(|line| line.strip_prefix("# atropos "))
         .unwrap();
     assert!(
-        read_file("docs/reference/compare.md").contains(command),
+        read_file("docs/guides/compare.md").contains(command),
         "{command}"
     );
 

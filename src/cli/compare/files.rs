@@ -10,7 +10,7 @@ use crate::base::decode_text;
 use crate::cli::{Result, results_folder};
 use crate::compare::{
     BY_THROUGHPUT, Comparison, ComparisonReport, ContestantResults, LATENCY_PARTS, LatencyEntry,
-    MEASURES, MeasureId, Series, SeriesReport, create_html_page, draw_comparison_charts,
+    MEASURES, MeasureId, Series, SeriesReport, create_page_with_answer, draw_comparison_charts,
     list_measures,
 };
 use crate::monitor::ProtocolEvents;
@@ -39,6 +39,7 @@ pub(super) fn save_comparison(
     folder: &Path,
     comparison: &Comparison,
     document: &ComparisonReport,
+    answer: &str,
 ) -> Result<Option<String>, FileError> {
     let mut draft = FileBatch::new(folder)?;
     draft.write(JSON_FILE, |file| {
@@ -68,7 +69,7 @@ pub(super) fn save_comparison(
     }
 
     draft.write("compare.html", |file| {
-        file.write_all(create_html_page(comparison, &pictures).as_bytes())
+        file.write_all(create_page_with_answer(comparison, answer, &pictures).as_bytes())
     })?;
 
     let summary = json!({ "complete": document.complete, "seeds": document.seeds });

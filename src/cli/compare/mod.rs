@@ -18,6 +18,7 @@ use super::output::format_replay_command;
 use super::progress_bar::create_progress_bar;
 use super::run_options::{RunOptions, SeedRange};
 use super::scenario_file::split_contestant_name;
+use super::sweep::has_short_report;
 use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result};
 use crate::base::{Seed, SimTime, pluralize};
@@ -25,12 +26,13 @@ use crate::check::Measure;
 use crate::compare::statistics::MIN_SAMPLE;
 use crate::compare::{
     BaselineDiff, Comparison, ComparisonReport, ContestantResults, LoadTestResult, MeasureId,
-    Observation, choose_next_request_rate, describe_contestant_differences, describe_losses,
+    Observation, Standings, choose_next_request_rate, describe_contestant_differences,
     describe_losses_and_outages, describe_skipped_faults, format_details, format_latency_parts,
-    format_latency_under_load, format_summary, rank_by_mean_latency, summarize_losses_and_outages,
+    format_latency_under_load, format_short_summary, format_summary, summarize_losses_and_outages,
 };
 use crate::history::shorten_text;
 use crate::report::palette::{BAD, FAINT, HEADING, WARNING, style_text};
+use crate::report::wrap::wrap_text;
 use crate::run::{CaveatTally, Watcher, run_with_latency_parts};
 use crate::scenario::{Contestant, ProtocolSpec, Scenario};
 use crate::sweep::{Interrupted, count_available_threads, in_order};
@@ -44,7 +46,8 @@ Examples:
   atropos compare raft/leader-crash --protocols raft,multi-paxos --seeds 0..500
   atropos compare raft/steady --vary network.latency=1ms,5ms,25ms --seeds 0..10
   atropos compare compare/saturation --sweep-load
-  atropos compare compare/lan --baseline results/reference/compare/lan/compare.json")]
+  atropos compare compare/lan --out before
+  atropos compare compare/lan --baseline before/compare/lan/compare.json")]
 #[command(mut_arg("json", |json| json.help("Print one JSON object")))]
 #[command(mut_arg("out", |out| out.help("Write tables and charts to DIR/SCENARIO/")))]
 pub(super) struct CompareArguments {
@@ -62,11 +65,11 @@ pub(super) struct CompareArguments {
     #[arg(long, value_name = "KEY=A,B,C", value_parser = VariedKey::parse)]
     #[arg(conflicts_with_all = ["sweep_load", "baseline", "bound"])]
     vary: Vec<VariedKey>,
-    /// Split latencies into network, disk, queues and timers in the first N seeds, which then run
-    /// a few times slower. Without a value: in all seeds
-    #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true, default_value = "5")]
+    /// Print latencies split into network, disk, queues and timers for the first N seeds, which
+    /// then run a few times slower. Without a value: all seeds [default: 5, only in the files]
+    #[arg(long, value_name = "N", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "all", value_parser = parse_number_of_seeds)]
-    latency_parts: u64,
+    latency_parts: Option<u64>,
     /// Also measure latency under increasing load. RATES: operations per second, such as 1000,2000.
     /// Without a value, the load increases until all contestants are saturated
     #[arg(long, value_name = "RATES", num_args = 0..=1)]
@@ -80,6 +83,13 @@ pub(super) struct CompareArguments {
     bound: f64,
     #[command(flatten)]
     pub(super) options: RunOptions,
+}
+
+impl CompareArguments {
+    fn count_split_seeds(&self) -> u64 {
+        const DEFAULT_SPLIT_SEEDS: u64 = 5;
+        self.latency_parts.unwrap_or(DEFAULT_SPLIT_SEEDS)
+    }
 }
 
 fn parse_percentage(text: &str) -> Result<f64, String> {
@@ -140,8 +150,13 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
     };
 
     session.interrupt.listen_for_signals()?;
-    let mut runs =
-        simulate_contestants(args, args.seeds, args.latency_parts, &contestants, session)?;
+    let mut runs = simulate_contestants(
+        args,
+        args.seeds,
+        args.count_split_seeds(),
+        &contestants,
+        session,
+    )?;
     if runs.worst_code == ExitCode::Interrupted && runs.comparison.runs == 0 {
         return Err(CommandError::Interrupted);
     }
@@ -151,7 +166,8 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
     document.complete = (runs.worst_code == ExitCode::Interrupted).then_some(false);
 
     let folder = args.options.out.join(&runs.comparison.scenario);
-    let saved = files::save_comparison(&folder, &runs.comparison, &document);
+    let answer = runs.state_result(&document.load);
+    let saved = files::save_comparison(&folder, &runs.comparison, &document, &answer);
     let changes = baseline.map(|baseline| BaselineDiff::compare_reports(&baseline, &document));
     let results = saved.as_ref().ok().map(|note| (&*folder, note.as_deref()));
     let written =
@@ -196,6 +212,31 @@ struct ContestantRuns {
 impl ContestantRuns {
     fn count(&self) -> u64 {
         self.comparison.contestants.len() as u64 * self.comparison.runs
+    }
+
+    fn state_result(&self, load: &[LoadTestResult]) -> String {
+        self.mention_failed_loads(Standings::new(&self.comparison).state_result(load))
+    }
+
+    /// `worse` describes the regressions.
+    fn state_result_against_baseline(&self, changes: &BaselineDiff, worse: Option<&str>) -> String {
+        let clause = if changes.compared == 0 {
+            "no measure could be compared with the baseline".to_owned()
+        } else {
+            let runs = pluralize(self.count(), "run", "runs");
+            let result = worse.unwrap_or("no regression");
+            format!("{runs} compared with the baseline: {result}")
+        };
+
+        self.mention_failed_loads(Standings::new(&self.comparison).state_other_result(clause))
+    }
+
+    fn mention_failed_loads(&self, sentence: String) -> String {
+        if self.failed_loads.is_empty() {
+            sentence
+        } else {
+            format!("Runs of the load test failed. {sentence}")
+        }
     }
 }
 
@@ -432,18 +473,33 @@ fn write_comparison_report(
         session.write_json(document)?;
     }
 
+    let worse = changes.and_then(|changes| describe_regressions(changes, args.bound));
+    let answer = match changes {
+        Some(changes) => runs.state_result_against_baseline(changes, worse.as_deref()),
+        None => runs.state_result(&document.load),
+    };
+
     let is_quiet = session.quiet;
     let is_verbose = session.verbose;
+    let width = session.text_width();
+
+    let mut failures = format_failed_runs(args, &args.options.set, runs, session);
+    for (set, load) in &runs.failed_loads {
+        failures += &format_failed_runs(args, set, load, session);
+    }
+
     let text = session.choose_output_stream();
     if !is_quiet {
-        write_tables(comparison, &document.load, is_verbose, text)?;
+        write_answer(&answer, width, text)?;
+        if is_verbose {
+            write_all_tables(comparison, &document.load, text)?;
+        } else {
+            write_requested_tables(args, comparison, &document.load, width, text)?;
+        }
         write_note_about_few_seeds(comparison.seeds.len(), text)?;
     }
 
-    text.write_all(format_failed_runs(args, &args.options.set, runs).as_bytes())?;
-    for (set, load) in &runs.failed_loads {
-        text.write_all(format_failed_runs(args, set, load).as_bytes())?;
-    }
+    text.write_all(failures.as_bytes())?;
 
     for name in &runs.ignoring_rate {
         let note = format!("no load test of {name}: its clients ignore the key `clients.rate`");
@@ -451,28 +507,21 @@ fn write_comparison_report(
     }
 
     if let Some(changes) = changes {
-        write_baseline_changes(changes, args.bound, text)?;
+        write_baseline_changes(changes, args.bound, width, text)?;
     }
 
     if !is_quiet && let Some((_, Some(note))) = results {
-        writeln!(text, "\n{note}")?;
+        writeln!(text, "\n{}", wrap_text(note, width))?;
     }
 
-    let worse = changes.and_then(|changes| describe_regressions(changes, args.bound));
-    let result = if changes.is_some() {
-        let result = worse.as_deref().unwrap_or("no regression");
-        format!(" with the baseline: {result}")
-    } else {
-        String::new()
-    };
     let (code, verdict) = decide_verdict(runs, changes, worse);
     session.exit_code = code;
 
-    let summary_line = format!(
-        "{} compared{result}.{}",
-        pluralize(runs.count(), "run", "runs"),
-        summarize_losses_and_outages(comparison)
-    );
+    let mut summary_line = String::new();
+    if is_verbose {
+        summary_line = format!("{} compared.", pluralize(runs.count(), "run", "runs"));
+        summary_line += &summarize_losses_and_outages(comparison);
+    }
 
     session.write_verdict_and_paths(
         &summary_line,
@@ -482,30 +531,47 @@ fn write_comparison_report(
     )
 }
 
-fn write_tables(
+fn write_answer(sentence: &str, width: usize, text: &mut dyn Write) -> io::Result<()> {
+    writeln!(text, "{}", style_text(HEADING, wrap_text(sentence, width)))
+}
+
+/// Writes the summary, and the tables that an option asks for.
+fn write_requested_tables(
+    args: &CompareArguments,
     comparison: &Comparison,
     load: &[LoadTestResult],
-    is_verbose: bool,
+    width: usize,
     text: &mut dyn Write,
 ) -> io::Result<()> {
-    text.write_all(format_summary(comparison).as_bytes())?;
-    text.write_all(format_latency_parts(comparison, is_verbose).as_bytes())?;
-    if is_verbose {
-        text.write_all(format_details(comparison).as_bytes())?;
+    text.write_all(format_short_summary(comparison, width).as_bytes())?;
+
+    if args.latency_parts.is_some() {
+        text.write_all(format_latency_parts(comparison, false).as_bytes())?;
     }
     if !load.is_empty() {
         write!(text, "\n{}", format_latency_under_load(load))?;
     }
+    Ok(())
+}
 
-    let mut sections = vec![("skipped faults", describe_skipped_faults(comparison))];
-    if is_verbose {
-        let accounts = describe_losses_and_outages(comparison);
-        sections.push(("losses, unanswered operations and outages", accounts));
-        sections.extend(describe_contestant_differences(comparison));
-    } else {
-        sections.push(("losses", describe_losses(comparison)));
-        sections.push(rank_by_mean_latency(comparison));
+fn write_all_tables(
+    comparison: &Comparison,
+    load: &[LoadTestResult],
+    text: &mut dyn Write,
+) -> io::Result<()> {
+    text.write_all(format_summary(comparison).as_bytes())?;
+    text.write_all(format_latency_parts(comparison, true).as_bytes())?;
+    text.write_all(format_details(comparison).as_bytes())?;
+    if !load.is_empty() {
+        write!(text, "\n{}", format_latency_under_load(load))?;
     }
+
+    let accounts = describe_losses_and_outages(comparison);
+    let mut sections = vec![
+        ("skipped faults", describe_skipped_faults(comparison)),
+        ("losses, unanswered operations and outages", accounts),
+    ];
+    sections.extend(describe_contestant_differences(comparison));
 
     for (title, lines) in sections {
         write_section(title, &lines, text)?;
@@ -591,7 +657,17 @@ fn decide_verdict(
     }
 }
 
-fn format_failed_runs(args: &CompareArguments, set: &[String], runs: &ContestantRuns) -> String {
+fn format_failed_runs(
+    args: &CompareArguments,
+    set: &[String],
+    runs: &ContestantRuns,
+    session: &CommandContext,
+) -> String {
+    let max_failures = if has_short_report(session) {
+        1
+    } else {
+        usize::MAX
+    };
     let comparison = &runs.comparison;
     let mut text = String::new();
 
@@ -610,10 +686,11 @@ fn format_failed_runs(args: &CompareArguments, set: &[String], runs: &Contestant
         text += &format!("\n{}\n", style_text(BAD, title));
         let (named, set) = select_contestant_for_replay(args, set, runs, results);
 
-        for (position, (seed, reason)) in results.failures.iter().enumerate() {
+        for (position, (seed, reason)) in results.failures.iter().take(max_failures).enumerate() {
             let cause = first_cause.filter(|_| position == 0);
             let replay = format_replay_command(&named, &set, *seed, cause, &args.options.out);
-            text += &format!("  {seed}  {reason}\n  {}\n", style_text(FAINT, replay));
+            text += &wrap_text(&format!("  {seed}  {reason}"), session.text_width());
+            text += &format!("\n  {}\n", style_text(FAINT, replay));
         }
     }
 
@@ -655,16 +732,19 @@ fn select_contestant_for_replay(
 fn write_baseline_changes(
     changes: &BaselineDiff,
     bound: f64,
+    width: usize,
     text: &mut dyn Write,
 ) -> io::Result<()> {
     writeln!(text, "\n{}", style_text(HEADING, "against the baseline"))?;
     for note in &changes.notes {
-        writeln!(text, "  {}", style_text(WARNING, note))?;
+        let line = format!("  {}", style_text(WARNING, note));
+        writeln!(text, "{}", wrap_text(&line, width))?;
     }
 
     for change in &changes.changes {
         let style = if change.worse_by > bound { BAD } else { FAINT };
-        writeln!(text, "  {}", style_text(style, &change.text))?;
+        let line = format!("  {}", style_text(style, &change.text));
+        writeln!(text, "{}", wrap_text(&line, width))?;
     }
 
     if changes.changes.is_empty() {

@@ -6,7 +6,8 @@ use std::path::Path;
 use super::varied_key::list_settings_of_points;
 use super::{
     CompareArguments, ContestantReader, ContestantRuns, decide_verdict, files, format_failed_runs,
-    simulate_contestants, write_note_about_few_seeds, write_section, write_tables,
+    simulate_contestants, write_all_tables, write_answer, write_note_about_few_seeds,
+    write_section,
 };
 use crate::base::pluralize;
 use crate::cli::warnings::print_message;
@@ -16,6 +17,7 @@ use crate::compare::{
     describe_skipped_faults,
 };
 use crate::report::palette::{HEADING, escape_for_terminal, style_text};
+use crate::report::wrap::wrap_text;
 use crate::scenario::Contestant;
 
 /// One value of the varied key.
@@ -110,7 +112,7 @@ fn simulate_points(
         let runs = simulate_contestants(
             args,
             args.seeds,
-            args.latency_parts,
+            args.count_split_seeds(),
             &point.contestants,
             session,
         )?;
@@ -183,33 +185,61 @@ impl SeriesOutput<'_> {
 
         let is_quiet = session.quiet;
         let is_verbose = session.verbose;
-        let text = session.choose_output_stream();
+        let width = session.text_width();
         if !is_quiet {
-            self.write_table(text)?;
+            self.write_summary(session)?;
         }
 
         for (point, runs) in &self.points {
-            let failures = format_failed_runs(self.args, &point.set, runs);
+            let failures = format_failed_runs(self.args, &point.set, runs, session);
+            let text = session.choose_output_stream();
             if is_verbose || !failures.is_empty() {
                 writeln!(text, "\n{}", style_text(HEADING, &point.label))?;
             }
             if is_verbose {
-                write_tables(&runs.comparison, &[], true, text)?;
+                write_all_tables(&runs.comparison, &[], text)?;
             }
             text.write_all(failures.as_bytes())?;
         }
 
         if !is_quiet && let Some((_, Some(note))) = results {
-            writeln!(text, "\n{note}")?;
+            writeln!(
+                session.choose_output_stream(),
+                "\n{}",
+                wrap_text(note, width)
+            )?;
         }
 
-        let runs: u64 = self.points.iter().map(|(_, runs)| runs.count()).sum();
-        let summary_line = format!("{} compared.", pluralize(runs, "run", "runs"));
+        let mut summary_line = String::new();
+        if is_verbose {
+            let runs: u64 = self.points.iter().map(|(_, runs)| runs.count()).sum();
+            summary_line = format!("{} compared.", pluralize(runs, "run", "runs"));
+        }
+
         let folder = results.map(|(folder, _)| folder);
         session.write_verdict_and_paths(&summary_line, (code, &verdict), folder, None)
     }
 
-    fn write_table(&self, text: &mut dyn Write) -> io::Result<()> {
+    fn write_summary(&self, session: &mut CommandContext) -> io::Result<()> {
+        let is_verbose = session.verbose;
+        let width = session.text_width();
+        let text = session.choose_output_stream();
+
+        write_answer(&self.series.state_result(), width, text)?;
+        if is_verbose {
+            self.write_whole_table(text)?;
+        } else {
+            text.write_all(self.series.format_short_text(width).as_bytes())?;
+        }
+
+        let seeds = self
+            .points
+            .iter()
+            .map(|(_, one)| one.comparison.seeds.len());
+        write_note_about_few_seeds(seeds.min().unwrap_or(0), text)
+    }
+
+    fn write_whole_table(&self, text: &mut dyn Write) -> io::Result<()> {
         text.write_all(self.series.format_text().as_bytes())?;
 
         let mut losses = Vec::new();
@@ -223,13 +253,7 @@ impl SeriesOutput<'_> {
         }
 
         write_section("losses", &losses, text)?;
-        write_section("skipped faults", &skipped, text)?;
-
-        let seeds = self
-            .points
-            .iter()
-            .map(|(_, one)| one.comparison.seeds.len());
-        write_note_about_few_seeds(seeds.min().unwrap_or(0), text)
+        write_section("skipped faults", &skipped, text)
     }
 
     /// Returns the verdict of the first of the worst points.

@@ -17,7 +17,9 @@ mod tests;
 
 pub(crate) use bands::{BandChart, BandCurve};
 pub use distribution::draw_latency_distribution;
-pub(crate) use page::{format_html_figure, format_html_list, format_html_paragraphs};
+pub(crate) use page::{
+    format_html_answer, format_html_figure, format_html_list, format_html_paragraphs,
+};
 pub use page::{format_html_page, format_html_section, format_html_table};
 pub(crate) use panels::{Bar, BarPanel, RowLabel, draw_bar_panels};
 use picture::{

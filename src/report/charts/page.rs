@@ -34,6 +34,10 @@ pub fn format_html_section(heading: &str, words: &str, content: &str) -> String 
     format!("<section>\n<h2>{heading}</h2>\n{words}{content}</section>\n")
 }
 
+pub(crate) fn format_html_answer(sentence: &str) -> String {
+    format!("<p><strong>{}</strong></p>\n", escape_xml(sentence))
+}
+
 pub(crate) fn format_html_figure(svg: &str) -> String {
     format!("<figure>\n{svg}</figure>\n")
 }

@@ -1,0 +1,340 @@
+//! States the result of a comparison in one sentence, and lists the facts that limit it.
+//!
+//! The sentence is about the longest outage if outages are the rule, and else about the mean
+//! latency. It calls a contestant faster only if the confidence interval shows a difference.
+
+use super::output::describe_runs_with_skipped_faults;
+use super::statistics::{BetterDirection, MeanDifference, describe_speedup};
+use super::summary::{Column, capitalize, format_three_digits};
+use super::{Comparison, ContestantResults, LoadTestResult, MeasureId};
+use crate::base::Seed;
+use crate::history::shorten_text;
+use crate::report::accounts::prefix_lower_bound;
+use crate::report::figures::{FigureField, FigureGroup};
+use crate::report::palette::escape_for_terminal;
+
+/// The sentence counts further contestants, instead of naming them.
+const MAX_NAMES: usize = 3;
+
+/// The rows of a summary table.
+pub(crate) struct Standings<'a>(pub(super) Vec<Standing<'a>>);
+
+/// A contestant, or a contestant at one value of `--vary`.
+pub(super) struct Standing<'a> {
+    name: String,
+    results: &'a ContestantResults,
+    seeds: &'a [Seed],
+}
+
+/// The main clause of the sentence.
+struct Finding<'a> {
+    text: String,
+    /// The contestant that the clause favours.
+    best: Option<&'a Standing<'a>>,
+}
+
+impl From<String> for Finding<'_> {
+    fn from(text: String) -> Self {
+        Finding { text, best: None }
+    }
+}
+
+impl<'a> Standings<'a> {
+    pub(crate) fn new(comparison: &'a Comparison) -> Self {
+        let create = |one: &'a ContestantResults| Standing::new(&one.name, one, comparison);
+        Standings(comparison.contestants.iter().map(create).collect())
+    }
+
+    /// `load` is empty without a load test.
+    pub(crate) fn state_result(&self, load: &[LoadTestResult]) -> String {
+        let finding = if !load.is_empty() {
+            self.compare_capacities(load)
+        } else if self.are_outages_the_rule() {
+            self.describe_range(MeasureId::Outage)
+        } else {
+            self.compare_two_fastest()
+                .unwrap_or_else(|| self.describe_range(MeasureId::Mean))
+        };
+
+        self.add_caveats(finding)
+    }
+
+    /// The values of a key are no rivals, so the sentence has the range instead of a winner.
+    pub(super) fn state_effect_of_key(&self, key: &str) -> String {
+        let mut finding = self.describe_range(if self.are_outages_the_rule() {
+            MeasureId::Outage
+        } else {
+            MeasureId::Mean
+        });
+
+        finding.text = format!("as {} varies, {}", escape_for_terminal(key), finding.text);
+        self.add_caveats(finding)
+    }
+
+    /// Makes a sentence of a result that the caller has found, such as that against a baseline.
+    pub(crate) fn state_other_result(&self, clause: String) -> String {
+        self.add_caveats(clause.into())
+    }
+
+    fn are_outages_the_rule(&self) -> bool {
+        self.0.iter().any(|one| {
+            let outages = one.results.list_values(MeasureId::Outage as usize);
+            let runs = outages.filter(|ms| *ms > Some(0.0)).count();
+            2 * runs > one.seeds.len() || (runs > 0 && one.is_stalled())
+        })
+    }
+
+    /// Lists the contestants that have a value, from the lowest mean to the highest.
+    fn sort_by_mean(&self, id: MeasureId) -> Vec<&Standing<'a>> {
+        let mut means = Vec::new();
+        for one in &self.0 {
+            if let Some(mean) = Column::Measure(id).calculate_mean(one.results) {
+                means.push((mean, one));
+            }
+        }
+
+        means.sort_by(|a, b| a.0.total_cmp(&b.0));
+        means.into_iter().map(|(_, one)| one).collect()
+    }
+
+    /// Returns `None` with too few seeds, or if stalls distort one of the two latencies.
+    fn compare_two_fastest(&self) -> Option<Finding<'_>> {
+        let sorted = self.sort_by_mean(MeasureId::Mean);
+        let &[first, second] = sorted.first_chunk()?;
+        if first.is_stalled() || second.is_stalled() {
+            return None;
+        }
+
+        // The seeds in which both have a value can give another order than all seeds.
+        let contrast = first.contrast(second, MeasureId::Mean)?;
+        if contrast.is_detected() && contrast.difference.estimate < 0.0 {
+            return None;
+        }
+
+        let speedup = describe_speedup(&first.name, &second.name, &contrast, BetterDirection::Less);
+        let place = match sorted.len() {
+            2 => String::new(),
+            count if contrast.is_detected() => format!(", the next fastest of {count}"),
+            count => format!(", the two fastest of {count}"),
+        };
+
+        Some(Finding {
+            text: format!("in mean latency, {speedup}{place}"),
+            best: Some(first),
+        })
+    }
+
+    fn describe_range(&self, id: MeasureId) -> Finding<'_> {
+        let subject = match id {
+            MeasureId::Outage => "the longest outage of an average run",
+            _ => "the mean latency",
+        };
+        let describe = |one: &Standing<'_>| {
+            let value = Column::Measure(id).format_cell(one.results);
+            format!("{value} for {}", one.name)
+        };
+
+        let (lowest, highest) = match self.sort_by_mean(id)[..] {
+            [] => {
+                return "no complete seed has a latency to compare"
+                    .to_owned()
+                    .into();
+            }
+            [only] => return format!("{subject} is {}", describe(only)).into(),
+            [lowest, .., highest] => (lowest, highest),
+        };
+
+        let [low, high] = [lowest, highest].map(describe);
+        let text = match lowest.contrast(highest, id) {
+            Some(contrast) if !contrast.is_detected() => {
+                format!("no difference detected in {subject} between {low} and {high}")
+            }
+            _ => format!("{subject} ranges from {low} to {high}"),
+        };
+
+        Finding {
+            text,
+            best: Some(lowest),
+        }
+    }
+
+    fn compare_capacities(&self, load: &[LoadTestResult]) -> Finding<'_> {
+        if !load.iter().any(LoadTestResult::is_cluster_saturated) {
+            let rates = load.iter().map(|result| result.offered_per_s);
+            let max_rate = format_three_digits(rates.fold(0.0, f64::max));
+            return format!("no saturation was measured at loads of up to {max_rate}/s").into();
+        }
+
+        let mut capacities = Vec::new();
+        for one in &self.0 {
+            let mut own = load
+                .iter()
+                .filter(|result| result.contestant == one.results.name);
+            let rates = own.clone().map(|result| result.served_per_s);
+
+            if let Some(max_rate) = rates.reduce(f64::max) {
+                let is_saturated = own.any(LoadTestResult::is_cluster_saturated);
+                let rate = prefix_lower_bound(!is_saturated, format_three_digits(max_rate));
+                capacities.push((max_rate, format!("{rate}/s for {}", one.name), one));
+            }
+        }
+        capacities.sort_by(|a, b| a.0.total_cmp(&b.0));
+
+        let rates = match &capacities[..] {
+            [] => "is not known".to_owned(),
+            [(_, only, _)] => format!("is {only}"),
+            [(_, low, _), .., (_, high, _)] => format!("ranges from {low} to {high}"),
+        };
+
+        Finding {
+            text: format!("under load, the highest served rate {rates}"),
+            best: capacities.last().map(|(.., one)| *one),
+        }
+    }
+
+    fn add_caveats(&self, Finding { mut text, best }: Finding<'_>) -> String {
+        // An actual loss follows below, and says more than a weak guarantee.
+        if let Some(best) = best
+            && !has_lost_writes(best.results)
+            && let Some(weakness) = self.describe_weakness(best)
+        {
+            text += &format!(", but {weakness}");
+        }
+
+        if let Some(names) = self.name_all(best, |one| one.failed > 0) {
+            text = format!("runs of {names} failed; {text}");
+        }
+
+        let caveats: [(Predicate, &str); 4] = [
+            (has_lost_writes, "lost acknowledged writes"),
+            (has_two_writers, "had two writers"),
+            (has_expected_violations, "had invalid runs, as expected"),
+            (has_unknown_runs, "had inconclusive runs"),
+        ];
+        for (applies, caveat) in caveats {
+            if let Some(names) = self.name_all(best, applies) {
+                text += &format!("; {names} {caveat}");
+            }
+        }
+
+        capitalize(&text) + "."
+    }
+
+    /// Ignores a rival that also lacks a guarantee of `one`: neither of the two is the weaker one.
+    fn describe_weakness(&self, one: &Standing<'_>) -> Option<String> {
+        let own = &one.results.guarantees;
+        let rivals = self.0.iter().map(|rival| &rival.results.guarantees);
+        rivals
+            .filter(|rival| !rival.is_weaker_than(own))
+            .find_map(|rival| own.describe_weakness(&one.name, rival))
+    }
+
+    /// If a caveat `applies` to the `best` contestant, even a shortened list names it.
+    fn name_all(&self, best: Option<&Standing<'_>>, applies: Predicate) -> Option<String> {
+        let mut names: Vec<&str> = Vec::new();
+        for one in best.into_iter().chain(&self.0) {
+            if applies(one.results) && !names.contains(&one.name.as_str()) {
+                names.push(&one.name);
+            }
+        }
+
+        Some(match names.split_last()? {
+            (only, []) => (*only).to_owned(),
+            (last, others) if names.len() <= MAX_NAMES => {
+                format!("{} and {last}", others.join(", "))
+            }
+            _ => format!("{} and {} others", names[0], names.len() - 1),
+        })
+    }
+
+    /// Lists the facts that change the meaning of a figure. Each names its contestants.
+    pub(super) fn list_caveats(&self) -> Vec<String> {
+        let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
+        for one in &self.0 {
+            for fact in one.list_caveats() {
+                match groups.iter_mut().find(|(known, _)| *known == fact) {
+                    Some((_, names)) => names.push(&one.name),
+                    None => groups.push((fact, vec![&one.name])),
+                }
+            }
+        }
+
+        let describe = |(fact, names): (String, Vec<&str>)| {
+            if names.len() == self.0.len() {
+                format!("in all rows: {fact}")
+            } else {
+                format!("{}: {fact}", names.join(", "))
+            }
+        };
+        groups.into_iter().map(describe).collect()
+    }
+}
+
+impl<'a> Standing<'a> {
+    pub(super) fn new(name: &str, results: &'a ContestantResults, all: &'a Comparison) -> Self {
+        Standing {
+            name: shorten_text(name),
+            results,
+            seeds: &all.seeds,
+        }
+    }
+
+    fn is_stalled(&self) -> bool {
+        let stalled = &self.results.stalled;
+        stalled.find_excessive_share(MeasureId::Mean).is_some()
+    }
+
+    /// Returns `None` with too few seeds, or if two values of `--vary` exclude different seeds.
+    fn contrast(&self, other: &Standing<'_>, id: MeasureId) -> Option<MeanDifference> {
+        if self.seeds != other.seeds {
+            return None;
+        }
+
+        let (contrast, _) = self.results.contrast(other.results, id as usize)?;
+        Some(contrast)
+    }
+
+    fn list_caveats(&self) -> Vec<String> {
+        let results = self.results;
+        let mut facts = Vec::new();
+
+        if has_lost_writes(results) {
+            let levels = results.levels_of_losses.describe();
+            facts.push(format!("where writes were lost, {levels}"));
+        }
+
+        if results.figures.describe_ongoing_outages().is_some() {
+            facts.push("an outage lasted to the end of a run".to_owned());
+        }
+
+        if self.is_stalled() {
+            facts.push("stalls and timeouts make up much of the mean latency".to_owned());
+        }
+
+        facts.extend(describe_runs_with_skipped_faults(results));
+        facts
+    }
+}
+
+type Predicate = fn(&ContestantResults) -> bool;
+
+fn has_lost_writes(one: &ContestantResults) -> bool {
+    let lost = one
+        .figures
+        .histogram(FigureGroup::Losses, FigureField::Lost);
+    lost.max > 0
+}
+
+fn has_two_writers(one: &ContestantResults) -> bool {
+    Column::Measure(MeasureId::TwoWriters).occurs_in(&[one])
+}
+
+fn has_expected_violations(one: &ContestantResults) -> bool {
+    let [_, invalid, _] = one.verdicts;
+    invalid > 0 && one.failed == 0
+}
+
+fn has_unknown_runs(one: &ContestantResults) -> bool {
+    let [_, _, unknown] = one.verdicts;
+    unknown > 0
+}
