@@ -85,7 +85,8 @@ impl Reader<'_> {
             let mut left_out = Vec::new();
             let (scenario, found, mut unused) =
                 self.decode_files(&mut sources, &source.name, |root, sources, problems| {
-                    if selection == ContestantSelection::All {
+                    // A comparison that the program can run keeps its contestants.
+                    if selection == ContestantSelection::All && self.lacks_a_contestant(root) {
                         remove_replaced_contestants(root, sources);
                     }
 

@@ -23,6 +23,17 @@ impl Reader<'_> {
         self.builtin_names.contains(&name) && self.protocols.iter().all(|own| own.name != name)
     }
 
+    pub(super) fn lacks_a_contestant(&self, root: &DeTable<'_>) -> bool {
+        let list = root.get(KEY).and_then(|list| list.get_ref().as_array());
+        let tables = list
+            .into_iter()
+            .flatten()
+            .filter_map(|entry| entry.get_ref().as_table());
+        tables
+            .filter_map(read_protocol_name)
+            .any(|name| self.lacks(name))
+    }
+
     /// Removes the inherited sections of the protocols that do not run, also from variants. Returns
     /// a warning for each of these protocols.
     pub(super) fn remove_sections_of_other_protocols(

@@ -37,7 +37,7 @@ pub struct PrivatePart {
     /// True if the file sets `nodes`.
     pub(super) has_fixed_size: bool,
     /// True if `[topology]` gives clients a place.
-    pub(super) has_client_places: bool,
+    pub(crate) has_client_places: bool,
     /// The key `swarm.max_down`, which replaces the limit of the protocol.
     pub(super) max_down_of_swarm: Option<u32>,
 

@@ -32,9 +32,9 @@ pub const TOP: Section = Section {
         /// scenario, such as "profile/etcd". Keys in this file override the same keys of the base
         /// scenario. Lists and `[expect]` in this file replace those of the base scenario
         /// completely. The sections of the base for protocols that do not run are ignored, with a
-        /// warning unless the base is a comparison. A `protocol` that no contestant of the base
-        /// runs replaces the contestants. Inherited contestants of a built-in protocol that the
-        /// program lacks are left out, with a warning.
+        /// warning unless the base is a comparison. For `run` and `sweep`, a `protocol` that no
+        /// contestant of the base runs replaces the contestants. Inherited contestants of a
+        /// built-in protocol that the program lacks are left out, with a warning.
         extends = None, KeyKind::Text;
         /// Predefined settings that the scenario can override. Some presets have a network and
         /// disks without faults, and other presets inject random faults.

@@ -25,6 +25,22 @@ fn own_protocol_replaces_the_contestants_of_its_base() {
 }
 
 #[test]
+fn runnable_comparison_keeps_its_contestants() {
+    let folder = Folder::new("other-kept");
+    folder.write(
+        "base.toml",
+        "duration = '1s'\ncontestant = [{ protocol = 'raft' }, { protocol = 'abd' }]",
+    );
+    folder.write(
+        "own.toml",
+        "extends = 'base.toml'\nprotocol = 'multi-paxos'",
+    );
+
+    let ended = folder.atropos("compare own.toml --seeds 0..1").with(0);
+    assert!(ended.out.contains("own: 2 contestants"), "{ended:?}");
+}
+
+#[test]
 fn ignored_profile_or_variant_causes_one_warning() {
     let folder = Folder::new("other-variants");
     let text = "variant = [{ raft.pre_vote = true }, { raft.pre_vote = false }]";
