@@ -452,10 +452,14 @@ fn list_network_edits(case: &Case) -> Vec<Edit> {
     let network = &case.scenario.network.links.latency;
     let disk = &case.scenario.disk.sync;
     let ignores_disk = !case.scenario.workload().expects_disk_writes && !case.has_syncs;
+    let ignores_network = case.scenario.private().has_client_places;
 
     let mut edits = Vec::new();
-    for (header, key, latency) in [("[network]", "latency", network), ("[disk]", "sync", disk)] {
-        if matches!(latency, Latency::Constant(_)) || (header == "[disk]" && ignores_disk) {
+    for (header, key, latency, is_ignored) in [
+        ("[network]", "latency", network, ignores_network),
+        ("[disk]", "sync", disk, ignores_disk),
+    ] {
+        if matches!(latency, Latency::Constant(_)) || is_ignored {
             continue;
         }
 

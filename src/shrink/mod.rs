@@ -461,6 +461,11 @@ fn improve(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
 
 /// If the failure needs a certain order of messages, a few `delay` faults may produce this order.
 fn replace_random_latency(search: &mut Search<'_>, best: &Case, max_work: u64) -> Option<Case> {
+    // The topology has all latencies, so one in `[network]` would have no effect.
+    if best.scenario.private().has_client_places {
+        return None;
+    }
+
     let is_constant = matches!(best.scenario.network.links.latency, Latency::Constant(_));
     let network = best.draft.find_section("[network]");
     if is_constant && !network.is_some_and(|network| network.has_key("reorder")) {
