@@ -13,7 +13,7 @@ use crate::engine::{COUNTERS, CounterSpec};
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
 use crate::scenario::{OBSERVATIONS, ProtocolSpec, ScenarioSection};
 
-const KEY_COLUMNS: [&str; 6] = ["key", "type", "unit, range", "default", "since", "meaning"];
+const KEY_COLUMNS: [&str; 5] = ["key", "type", "unit, range", "default", "meaning"];
 
 const INTRODUCTION: &str = include_str!("introduction.md");
 const CHAPTERS: &str = include_str!("chapters.txt");
@@ -21,18 +21,18 @@ const EXAMPLE_LINES: RangeInclusive<usize> = 2..=12;
 
 /// For a section, the page of the manual that explains it.
 const GUIDES: &[(&str, &str)] = &[
-    ("network", "faults/links.md"),
-    ("topology", "faults/topology.md"),
-    ("disk", "faults/nodes-and-disks.md"),
-    ("faults", "faults.md"),
+    ("network", "../simulation.md#network"),
+    ("topology", "../guides/scenarios.md#regions"),
+    ("disk", "../simulation.md#disks"),
+    ("faults", "../guides/faults.md"),
     ("swarm", "faults.md#swarm-testing"),
-    ("variant", "faults.md#the-deep-search"),
-    ("node_settings", "faults.md#rolling-upgrades"),
+    ("variant", "faults.md#swarm-testing"),
+    ("node_settings", "../guides/faults.md#rolling-upgrades"),
     ("liveness", "liveness.md"),
-    ("compare", "compare.md"),
-    ("contestant", "compare.md"),
-    ("program", "../tutorials/program.md"),
-    ("servers", "../tutorials/server.md"),
+    ("compare", "../guides/compare.md"),
+    ("contestant", "../guides/compare.md"),
+    ("program", "../guides/programs.md"),
+    ("servers", "../guides/servers.md"),
     ("pinned_operations", "shrink.md#pins"),
     ("pinned_deliveries", "shrink.md#pins"),
     ("pinned_draws", "shrink.md#pins"),
@@ -59,10 +59,24 @@ impl Chapter {
     }
 }
 
+/// A key that has the same type, default and meaning in several kinds of fault.
+struct CommonKey {
+    name: &'static str,
+    kinds: Vec<&'static str>,
+    /// The cells of its row, after the name.
+    description: Vec<String>,
+}
+
+impl CommonKey {
+    fn format_anchor(&self) -> String {
+        format!("common.{}.{}", self.kinds[0], self.name)
+    }
+}
+
 impl Reference {
     /// Returns the description of all keys and faults as one page of Markdown.
     pub fn format_scenario_guide(&self) -> String {
-        let mut text = format_introduction("");
+        let mut text = self.format_introduction("");
         for chapter in self.list_chapters(Layout::OnePage) {
             text.push('\n');
             text += &chapter.format(chapter.level);
@@ -92,9 +106,24 @@ impl Reference {
 
         pages.insert(
             "scenario.md".to_owned(),
-            format_introduction(&self.format_index()),
+            self.format_introduction(&self.format_index()),
         );
         pages
+    }
+
+    fn format_introduction(&self, index: &str) -> String {
+        let latencies = format_glossary(["value", "distribution"], DISTRIBUTIONS);
+        let targets = Target::DESCRIPTIONS.map(|(target, nodes)| (format!("{target:?}"), nodes));
+        let targets = format_glossary(["target", "selected nodes"], targets);
+
+        let roles = self.list_node_roles().into_iter();
+        let roles: Vec<String> = roles.map(|role| format!("`{role}`")).collect();
+
+        INTRODUCTION
+            .replace("{roles}", &roles.join(", "))
+            .replace("{latencies}", &latencies)
+            .replace("{targets}", &targets)
+            .replace("{index}", index)
     }
 
     fn format_index(&self) -> String {
@@ -137,9 +166,12 @@ impl Reference {
             chapters.push(self.create_section_chapter(entry, layout));
 
             if entry.section.name == SECTION.name {
+                let common = self.list_common_fault_keys();
+                chapters.push(create_chapter_of_common_keys(&common));
                 chapters.push(self.create_fault_overview(layout));
+
                 for kind in list_schedulable_fault_kinds() {
-                    chapters.push(self.create_fault_chapter(kind));
+                    chapters.push(self.create_fault_chapter(kind, &common));
                 }
             }
         }
@@ -213,9 +245,9 @@ impl Reference {
         let mut text = section.doc.to_owned();
         if matches!(layout, Layout::Pages) {
             if let Some((_, page)) = GUIDES.iter().find(|(name, _)| *name == section.name) {
-                text += &format!(" [The guide](../{page}) shows how to use this section.");
+                text += &format!(" [The manual](../{page}) explains this section.");
             } else if self.protocol(section.name).is_some() {
-                text += " [The manual](../../README.md) describes each built-in protocol.";
+                text += " [The studies](../../studies/README.md) describe each built-in protocol.";
             }
 
             // A longer example only repeats the defaults of the table.
@@ -252,15 +284,15 @@ impl Reference {
     }
 
     fn format_key_row(&self, section: &str, key: &Key, label: &str) -> Vec<String> {
+        let anchor = join_key_path(section, key.name);
+        format_anchored_row(&anchor, label, &self.describe_key_in_cells(section, key))
+    }
+
+    fn describe_key_in_cells(&self, section: &str, key: &Key) -> Vec<String> {
         vec![
-            format!(
-                "<a id=\"{}\"></a>`{label}`",
-                join_key_path(section, key.name)
-            ),
             key.kind.name().to_owned(),
             self.format_value_range(key),
             describe_default(section, key, quote_as_code),
-            key.since.to_owned(),
             key.doc.to_owned(),
         ]
     }
@@ -270,6 +302,9 @@ impl Reference {
         let range = match kind {
             // The table of keys omits the valid names, which other chapters list.
             KeyKind::Name(of) | KeyKind::Names(of) => Some(format!("any {}", of.name())),
+            KeyKind::Target if key.describe_narrower_range().is_none() => {
+                Some("any target".to_owned())
+            }
             _ => self.describe_value_range(key),
         };
 
@@ -315,20 +350,76 @@ impl Reference {
         }
     }
 
-    fn create_fault_chapter(&self, kind: &FaultKind) -> Chapter {
-        let tolerance =
-            match &self.list_matching_protocols(|spec| spec.survives.contains(&kind.name))[..] {
-                [] => "No protocol tolerates this fault".to_owned(),
-                names => format!("Tolerated by {}", names.join(", ")),
-            };
+    fn list_common_fault_keys(&self) -> Vec<CommonKey> {
+        let mut keys: Vec<CommonKey> = Vec::new();
+        for kind in list_schedulable_fault_kinds() {
+            let section = join_key_path(SECTION.name, kind.name);
 
-        let keys = match kind.keys {
-            [] => String::new(),
-            keys => format!(
-                "{}\n",
-                self.format_key_table(&format!("{}.{}", SECTION.name, kind.name), keys)
-            ),
-        };
+            for key in kind.keys.iter().filter(|key| !is_older_name(&section, key)) {
+                let description = self.describe_key_in_cells(&section, key);
+                let same = keys
+                    .iter_mut()
+                    .find(|known| known.name == key.name && known.description == description);
+
+                match same {
+                    Some(known) => known.kinds.push(kind.name),
+                    None => keys.push(CommonKey {
+                        name: key.name,
+                        kinds: vec![kind.name],
+                        description,
+                    }),
+                }
+            }
+        }
+
+        keys.retain(|key| key.kinds.len() > 1);
+        keys
+    }
+
+    fn format_keys_of_fault(&self, kind: &FaultKind, common: &[CommonKey]) -> String {
+        let section = join_key_path(SECTION.name, kind.name);
+        let mut own = kind.keys.to_vec();
+        own.retain(|key| !is_older_name(&section, key));
+
+        let mut links = Vec::new();
+        for key in common.iter().filter(|key| key.kinds.contains(&kind.name)) {
+            let anchor = join_key_path(&section, key.name);
+            links.push(format!(
+                "<a id=\"{anchor}\"></a>[`{}`](#{})",
+                key.name,
+                key.format_anchor()
+            ));
+            own.retain(|other| other.name != key.name);
+        }
+
+        let mut text = String::new();
+        if !links.is_empty() {
+            text += &format!("Common keys: {}.\n\n", links.join(", "));
+        }
+        if !own.is_empty() {
+            text += &format!("{}\n", self.format_key_table(&section, &own));
+        }
+        text
+    }
+
+    fn describe_tolerance(&self, kind: &FaultKind) -> String {
+        let tolerant = self.list_matching_protocols(|spec| spec.survives.contains(&kind.name));
+        let others = self.list_matching_protocols(|spec| !spec.survives.contains(&kind.name));
+
+        if tolerant.is_empty() {
+            "No protocol tolerates this fault".to_owned()
+        } else if others.is_empty() {
+            "Tolerated by all protocols".to_owned()
+        } else if others.len() < tolerant.len() {
+            format!("Tolerated by all protocols except {}", others.join(", "))
+        } else {
+            format!("Tolerated by {}", tolerant.join(", "))
+        }
+    }
+
+    fn create_fault_chapter(&self, kind: &FaultKind, common: &[CommonKey]) -> Chapter {
+        let tolerance = self.describe_tolerance(kind);
+        let keys = self.format_keys_of_fault(kind, common);
 
         let example = self.create_fault_example_with_verdict(kind, "");
         let FaultKind { name, doc, .. } = kind;
@@ -353,15 +444,27 @@ impl Reference {
     }
 }
 
-fn format_introduction(index: &str) -> String {
-    let latencies = format_glossary(["value", "distribution"], DISTRIBUTIONS);
-    let targets = Target::DESCRIPTIONS.map(|(target, nodes)| (format!("{target:?}"), nodes));
-    let targets = format_glossary(["target", "selected nodes"], targets);
+fn create_chapter_of_common_keys(common: &[CommonKey]) -> Chapter {
+    let mut rows = Vec::new();
+    for key in common {
+        let mut row = format_anchored_row(&key.format_anchor(), key.name, &key.description);
+        row.push(key.kinds.join(", "));
+        rows.push(row);
+    }
 
-    INTRODUCTION
-        .replace("{latencies}", &latencies)
-        .replace("{targets}", &targets)
-        .replace("{index}", index)
+    let columns = [&KEY_COLUMNS[..], &["kinds of fault"]].concat();
+    Chapter {
+        page: SECTION.name.to_owned(),
+        level: 3,
+        heading: "Common keys".to_owned(),
+        text: format_markdown_table(&columns, &rows),
+    }
+}
+
+fn format_anchored_row(anchor: &str, label: &str, cells: &[String]) -> Vec<String> {
+    let mut row = vec![format!("<a id=\"{anchor}\"></a>`{label}`")];
+    row.extend_from_slice(cells);
+    row
 }
 
 /// A nested section such as `[[network.link]]` is on the page of its parent.

@@ -47,7 +47,7 @@ pub(super) const PROFILES: &[Profile] = &[
             ["minNotificationInterval", "zookeeper.min_notification_interval", "200 ms"],
             ["maxNotificationInterval", "zookeeper.max_notification_interval", "60 s"],
             ["peerType", "zookeeper.observers", "counts the observers"],
-            ["sessionTimeout", "zookeeper.session_timeout", "10 s, set by the client"],
+            ["sessionTimeout", "zookeeper.session_timeout", "5 ticks or 10 s; the client sets it"],
             ["myid", "zookeeper.first_leader", "by default, the highest id leads"],
         ],
         starter: "# tickTime\n[zookeeper]\ntick_time = \"2s\"\nfirst_leader = 0\n",

@@ -501,7 +501,7 @@ const PARTIAL_OUTAGES: &[FigureSpec] = &[
 
 const SEND_BUFFERS: &[FigureSpec] = &[FigureSpec {
     name: "lost_messages",
-    doc: "messages that [waited for bandwidth](faults/links.md#crashes-and-send-buffers) when \
+    doc: "messages that [waited for bandwidth](../simulation.md#ways-to-go-down) when \
           their host crashed. Each run with a bandwidth and a crash has this measure",
     label: Some("messages lost in crashes"),
     read: |run, _| run.private().untransmitted_messages,

@@ -151,6 +151,18 @@ fn pages_describe_every_name_and_are_in_the_index() {
     }
 }
 
+#[test]
+fn common_keys_of_faults_are_described_once() {
+    let page = &reference().format_scenario_pages()["scenario/faults.md"];
+    let kill = list_schedulable_fault_kinds().find(|kind| kind.name == "kill");
+    let max_down = kill.unwrap().keys.iter().find(|key| key.name == "max_down");
+    assert_eq!(page.matches(max_down.unwrap().doc).count(), 1);
+
+    let mut chapters = page.split("\n### ");
+    let chapter = chapters.find(|text| text.starts_with("`kill`")).unwrap();
+    assert!(chapter.contains("[`max_down`](#common.crash.max_down)"));
+}
+
 /// Every name with its description, collected without the code of the reference.
 fn names() -> Vec<(String, &'static str)> {
     let specs = registry::specs();
@@ -218,7 +230,8 @@ fn every_name_is_documented_and_explained() {
     let one_line = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     for (name, doc) in names() {
         let last = name.rsplit('.').next().unwrap();
-        let anchored = guide.contains(&format!("<a id=\"{name}\"></a>`{last}`"));
+        let anchored = guide.contains(&format!("<a id=\"{name}\"></a>`{last}`"))
+            || guide.contains(&format!("<a id=\"{name}\"></a>[`{last}`]"));
         assert!(
             anchored
                 || guide.contains(&format!("`{name}`"))

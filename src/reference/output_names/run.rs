@@ -321,7 +321,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["connectivity"];
             /// a node receives an admin command
             ["admin"];
-            /// a node reaches a [critical moment](faults.md#faults-at-critical-moments); only in
+            /// a node reaches a [critical moment](../guides/faults.md#faults-at-critical-moments); only in
             /// scenarios with faults at moments
             ["moment"];
             /// only in `trace.jsonl`: the file has reached 1 GiB, so later events are missing
