@@ -270,7 +270,7 @@ fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Res
     let peak_memory_bytes = read_peak_memory();
 
     let staleness = measure_staleness(args, &model, &history, &case)?;
-    let durability = measure_durability(args, &model, &case)?;
+    let durability = measure_durability(args, &model, &history, &case)?;
 
     let unchecked_nil_reads = specification().map_or(0, |model| {
         model.count_unchecked_nil_reads(case.operations())
@@ -302,17 +302,19 @@ fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Res
         durability,
     };
 
+    let mut saved_page = None;
     if let Some(path) = &args.html
         && memory.admit_page(&history, session)?
     {
-        write_page(path, &history, &results, session)?;
+        write_page(path, &history, &results)?;
+        saved_page = Some(path.as_path());
     }
 
     let results = ObjectCheckResults {
         results,
         nil_reads_note,
     };
-    write_results(&results, args, session)
+    write_results(&results, saved_page, args, session)
 }
 
 fn read_history(
@@ -320,7 +322,7 @@ fn read_history(
     model: &SelectedModel,
 ) -> Result<(History, Vec<HistoryOperation>)> {
     let config = choose_reader_config(args, model);
-    let (history, operations) = if args.staleness || args.html.is_some() {
+    let (history, operations) = if args.staleness || args.durability || args.html.is_some() {
         args.source.read_events_and_operations(config)?
     } else {
         args.source.read_operations(config)?
@@ -445,6 +447,7 @@ fn measure_staleness(
 fn measure_durability(
     args: &CheckArguments,
     model: &SelectedModel,
+    history: &History,
     case: &CheckInput,
 ) -> Result<Option<Durability>> {
     if !args.durability {
@@ -455,7 +458,9 @@ fn measure_durability(
         .specification
         .as_ref()
         .map_err(String::clone)
-        .and_then(|specification| Durability::from_proven_losses(case, specification))
+        .and_then(|specification| {
+            Durability::from_possible_losses(case, &history.events, specification, &|_| true)
+        })
         .map_err(|why| format!("--durability: {why}"))?;
     Ok(Some(durability))
 }
@@ -494,12 +499,7 @@ fn describe_nil_reads(unchecked: u64, specification: &Specification) -> Option<S
     Some(format!("{reads} not checked: {reason}"))
 }
 
-fn write_page(
-    path: &Path,
-    history: &History,
-    results: &HistoryCheckResults,
-    session: &mut CommandContext,
-) -> Result<()> {
+fn write_page(path: &Path, history: &History, results: &HistoryCheckResults) -> Result<()> {
     let HistoryCheckResults {
         file,
         model,
@@ -531,16 +531,11 @@ fn write_page(
         anomalies: None,
     });
 
-    save_page(path, file, &page, session)
+    save_page(path, file, &page)
 }
 
 /// `file` is the name of the history.
-pub(super) fn save_page(
-    path: &Path,
-    file: &str,
-    page: &str,
-    session: &mut CommandContext,
-) -> Result<()> {
+pub(super) fn save_page(path: &Path, file: &str, page: &str) -> Result<()> {
     let name = match path.file_name().and_then(OsStr::to_str) {
         Some(name) if !path.is_dir() => name,
         _ => return Err(format!("--html: `{}` is not the name of a file", path.display()).into()),
@@ -560,21 +555,12 @@ pub(super) fn save_page(
         .filter(|folder| !folder.as_os_str().is_empty());
     let mut draft = FileBatch::new(folder.unwrap_or(Path::new(".")))?;
     draft.write(name, |file| file.write_all(page.as_bytes()))?;
-    draft.save_files()?;
-
-    if !session.quiet {
-        writeln!(
-            session.choose_output_stream(),
-            "To see the history, open {}\n",
-            path.display()
-        )?;
-    }
-
-    Ok(())
+    Ok(draft.save_files()?)
 }
 
 pub(super) fn write_results(
     results: &dyn FileResults,
+    saved_page: Option<&Path>,
     args: &CheckArguments,
     session: &mut CommandContext,
 ) -> Result<()> {
@@ -587,7 +573,17 @@ pub(super) fn write_results(
     }
 
     if !session.quiet {
-        write!(session.choose_output_stream(), "{}", results.explain())?;
+        let answer = session.format_answer(&results.summarize());
+        let details = session.wrap(&results.explain());
+        write!(session.choose_output_stream(), "{answer}\n{details}")?;
+
+        if let Some(page) = saved_page {
+            let page = page.display();
+            writeln!(
+                session.choose_output_stream(),
+                "\nTo see the history, open {page}"
+            )?;
+        }
     } else if verdict == Verdict::Invalid
         && let Some(violation) = &report.violation
     {
@@ -602,9 +598,8 @@ pub(super) fn write_results(
         Some(note) => format!("{verdict} ({note})"),
         None => verdict.to_string(),
     };
-    let line = results.summarize();
 
-    Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
+    Ok(session.write_verdict_and_paths((session.exit_code, &verdict), None, None)?)
 }
 
 fn choose_reported_level(

@@ -135,7 +135,11 @@ pub(super) fn report_large_history(
         ]))?;
     }
 
-    let line = format!("Inconclusive: {note}.");
+    if !session.quiet {
+        let answer = session.format_answer(&format!("Inconclusive: {note}."));
+        write!(session.choose_output_stream(), "{answer}")?;
+    }
+
     let verdict = format!("{verdict} ({note})");
-    Ok(session.write_verdict_and_paths(&line, (session.exit_code, &verdict), None, None)?)
+    Ok(session.write_verdict_and_paths((session.exit_code, &verdict), None, None)?)
 }

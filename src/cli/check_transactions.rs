@@ -241,6 +241,7 @@ pub(super) fn check_transaction_file(
         report: &report,
     };
 
+    let mut saved_page = None;
     if let Some(path) = &args.html
         && memory.admit_page(&history, session)?
     {
@@ -256,10 +257,11 @@ pub(super) fn check_transaction_file(
             violation: None,
             anomalies: Some((check.level.name(), &report.anomalies)),
         });
-        save_page(path, results.file.name, &page, session)?;
+        save_page(path, results.file.name, &page)?;
+        saved_page = Some(path.as_path());
     }
 
-    write_results(&results, args, session)
+    write_results(&results, saved_page, args, session)
 }
 
 fn describe_altered_completions(history: &History, events: &[usize]) -> Option<String> {

@@ -49,7 +49,7 @@ pub(super) fn check_workload_file(
         history: &history,
         report: &report,
     };
-    write_results(&results, args, session)
+    write_results(&results, None, args, session)
 }
 
 fn reject_options_of_other_models(args: &CheckArguments, checker: &WorkloadChecker) -> Result<()> {

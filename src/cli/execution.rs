@@ -13,10 +13,10 @@ use crate::check::Verdict;
 use crate::history::{History, HistoryOperation};
 use crate::report::palette::{BAD, HEADING, style_text};
 use crate::report::{
-    RunResults, format_failed_checks, format_latency_parts, summarize_panicked_run, summary,
-    summary_line,
+    RunResults, format_brief_summary, format_failed_checks, format_latency_parts,
+    summarize_panicked_run, summary, summary_line,
 };
-use crate::run::{LIVENESS, NodeRoles, Outcome, TraceLine};
+use crate::run::{LINEARIZABILITY, LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
     DigestTrail, Interrupt, Interrupted, Record, RunDifference, RunFunction, Stopwatch,
@@ -162,7 +162,11 @@ impl FinishedRun {
 
         self.timeline_note = timeline.describe_reached_limit();
         if timeline.max_events() > 0 {
-            self.explanation = timeline.explain_failure(&self.outcome);
+            self.explanation = if session.verbose {
+                timeline.explain_failure(&self.outcome)
+            } else {
+                timeline.explain_cause(&self.outcome)
+            };
             self.cause_time = timeline.find_cause_time(&self.outcome);
             self.page = Some(timeline.render_page(&self.outcome, &PageNotes::default()));
         }
@@ -178,21 +182,81 @@ impl FinishedRun {
         summary_line::summarize_run(&self.outcome, self.results.expected) + "\n"
     }
 
-    fn format_explanation(&self, results: Option<&Path>) -> String {
-        let mut text = String::new();
-        if !self.explanation.is_empty() {
-            text += &format!("\n{}\n", style_text(HEADING, "explanation"));
-            text.extend(self.explanation.iter().map(|line| format!("  {line}\n")));
+    /// Returns the answer, the explanation of a failure, and then the figures. `results` is the
+    /// folder with the new files of the run.
+    fn format_report(
+        &self,
+        scenario: &Scenario,
+        results: Option<&Path>,
+        session: &CommandContext,
+    ) -> String {
+        let answer = if session.verbose || self.mismatch.is_some() {
+            self.format_summary_line()
+        } else {
+            summary_line::format_answer_of_run(&self.outcome, self.results.expected)
+        };
+
+        let mut text = session.format_answer(&answer);
+        text += &session.wrap(&self.format_explanation(session.verbose));
+        text += &format!("\n{}", self.format_figures(scenario, session));
+
+        if let Some(parts) = &self.outcome.private().latency_parts {
+            text += &format_latency_parts(&self.outcome.history, &self.operations, parts);
         }
 
         match results.map(|folder| folder.join(TIMELINE)) {
             Some(page) if self.page.is_some() => {
                 text + &format!("\nTo see the run, open {}\n", page.display())
             }
-            Some(_) if self.timeline_note.is_none() => {
+            Some(_) if session.verbose && self.timeline_note.is_none() => {
                 text + &format!("\nTo see the run in {TIMELINE}, add --timeline.\n")
             }
             _ => text,
+        }
+    }
+
+    fn format_explanation(&self, is_verbose: bool) -> String {
+        let mut text = String::new();
+
+        // The verbose text has the whole report of the checker.
+        if !is_verbose
+            && let Some(why) = &self.outcome.report.explanation
+            && let Some(reason) = &why.reason
+            && self
+                .outcome
+                .violation()
+                .is_some_and(|check| check.name == LINEARIZABILITY)
+        {
+            text += &format!("Reason: {reason}.\n");
+        }
+
+        if !self.explanation.is_empty() {
+            text += &format!("\n{}\n", style_text(HEADING, "explanation"));
+            text.extend(self.explanation.iter().map(|line| format!("  {line}\n")));
+        }
+        text
+    }
+
+    fn format_figures(&self, scenario: &Scenario, session: &CommandContext) -> String {
+        let FinishedRun {
+            outcome,
+            operations,
+            results,
+            ..
+        } = self;
+        let has_lost_history = has_panicked(outcome) && outcome.ended == SimTime::ZERO;
+
+        if has_lost_history {
+            session.wrap(&summarize_panicked_run(
+                scenario,
+                outcome,
+                results,
+                session.verbose,
+            ))
+        } else if session.verbose {
+            summary(scenario, outcome, operations, results, true)
+        } else {
+            format_brief_summary(scenario, outcome, operations, results, session.text_width())
         }
     }
 
@@ -287,40 +351,21 @@ impl FinishedRun {
         difference: &ReplayDifference,
         session: &mut CommandContext,
     ) -> io::Result<()> {
-        let has_lost_history = has_panicked(&self.outcome) && self.outcome.ended == SimTime::ZERO;
         let mut text = if session.quiet {
             format_failed_checks(&self.outcome) + &self.format_permitted_loss()
-        } else if has_lost_history {
-            summarize_panicked_run(scenario, &self.outcome, &self.results, session.verbose)
         } else {
-            summary(
-                scenario,
-                &self.outcome,
-                &self.operations,
-                &self.results,
-                session.verbose,
-            )
+            let new_results = results.filter(|_| !difference.keeps_results);
+            self.format_report(scenario, new_results, session)
         };
 
-        if !session.quiet {
-            if let Some(parts) = &self.outcome.private().latency_parts {
-                text += &format_latency_parts(&self.outcome.history, &self.operations, parts);
-            }
-
-            let new_results = if difference.keeps_results {
-                None
-            } else {
-                results
-            };
-            text += &self.format_explanation(new_results);
-        }
-
         if let Some(note) = &self.timeline_note {
-            text += &format!("note: {note}\n");
+            text += &session.wrap(&format!("note: {note}\n"));
         }
 
         let note = match &earlier.note {
-            Some(note) if results.is_some() && !session.quiet => format!("\n{note}\n"),
+            Some(note) if results.is_some() && !session.quiet => {
+                session.wrap(&format!("\n{note}\n"))
+            }
             _ => String::new(),
         };
 
@@ -342,12 +387,7 @@ impl FinishedRun {
         };
 
         let verdict = (session.exit_code, verdict.as_str());
-        session.write_verdict_and_paths(
-            &self.format_summary_line(),
-            verdict,
-            results,
-            Some(replay_command),
-        )
+        session.write_verdict_and_paths(verdict, results, Some(replay_command))
     }
 }
 

@@ -156,6 +156,9 @@ pub(super) fn print_manual_page(
             ));
         };
 
+        // All flags of `maelstrom` belong to its only command.
+        let command = command.find_subcommand("test").unwrap_or(command);
+
         let own_help = command
             .get_after_help()
             .map_or(String::new(), |help| format!("{help}\n\n"));

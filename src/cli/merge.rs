@@ -15,7 +15,7 @@ use crate::base::pluralize;
 use crate::report::palette::{WARNING, style_text};
 use crate::sweep::{Record, ShardFile, ShardHeader};
 
-/// Combine the shards of a sweep into one result, identical to that of a sweep without shards
+/// Combine the shards of a sweep into the result that one machine would give
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

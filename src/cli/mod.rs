@@ -18,6 +18,7 @@ mod execution;
 mod exit_code;
 mod export;
 mod generate;
+mod help;
 mod history_file;
 mod line_blocks;
 mod list;
@@ -44,9 +45,9 @@ mod warnings;
 pub use exit_code::ExitCode;
 pub use scenario_test::ScenarioTest;
 
-use std::io::{self, BufWriter, IsTerminal, Write};
+use std::io::{self, BufWriter, Write};
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use serde::Serialize;
 
 use crate::check::NamedModel;
@@ -55,30 +56,13 @@ use crate::run::ProtocolMistake;
 use crate::scenario::ProtocolSpec;
 use crate::sweep::{Interrupt, RunFunction, format_version};
 use exit_code::{CommandError, Result};
+use help::{EXAMPLES, EXIT_CODES};
 use output::{EscapingWriter, OutputOptions};
 
-const EXAMPLES: &str = "\
-Examples:
-  atropos run scenarios/raft/leader-partition.toml
-  atropos sweep scenarios/raft --seeds 0..1000
-  atropos replay scenarios/raft/leader-partition.toml --seed 0x2a
-  atropos shrink canary/raft-forgets-vote --seed 0x9
-  atropos maelstrom test -w broadcast --bin node.py --nemesis partition
-  atropos check results/raft/leader-partition/0x1/history.jsonl";
-
-const EXIT_CODES: &str = "\
-Exit codes:
-  0  no violation, or the result that `[expect]` demands
-  1  a violation in any seed, even if the bug is planted, or an `[expect]` is not met
-  2  wrong usage or input
-  3  unknown: a limit was reached, or there was nothing to check
-  4  a replay or a second run differed from the first run
-  130  interrupted by Ctrl-C; after SIGTERM it is 143";
-
-/// Simulate distributed systems under faults and check the histories of their clients. Runs with
-/// the same seed are identical.
+/// Test replication protocols, programs and real servers under simulated faults. The same seed
+/// gives the same run.
 #[derive(Debug, Parser)]
-#[command(name = "atropos", version = format_version(), max_term_width = 100, arg_required_else_help = true)]
+#[command(name = "atropos", version = format_version(), arg_required_else_help = true)]
 #[command(after_help = format!("{EXAMPLES}\n\n{EXIT_CODES}"))]
 struct CommandLineArguments {
     #[command(flatten)]
@@ -123,7 +107,7 @@ pub fn run(registry: &Registry) -> ExitCode {
     let _blocks = crate::sweep::KeptBlocks::begin();
 
     output::apply_color_option(std::env::args_os().map(|word| word.to_string_lossy().into_owned()));
-    let args = match CommandLineArguments::try_parse() {
+    let args = match parse_arguments() {
         Ok(args) => args,
         Err(message) => return output::print_help_or_usage_error(&message),
     };
@@ -132,7 +116,7 @@ pub fn run(registry: &Registry) -> ExitCode {
 
     // Like a progress bar, this notice depends on the speed of the machine, so scripts do not get it.
     #[cfg(feature = "wasm")]
-    if !args.appearance.quiet && io::stderr().is_terminal() {
+    if !args.appearance.quiet && io::IsTerminal::is_terminal(&io::stderr()) {
         crate::guest::announce_compilations(warnings::print_note);
     }
 
@@ -147,9 +131,7 @@ pub fn run(registry: &Registry) -> ExitCode {
         err: &mut err,
         exit_code: ExitCode::Unknown,
         is_for_program,
-        terminal_width: io::stdout()
-            .is_terminal()
-            .then(|| console::Term::stdout().size().1.into()),
+        terminal_width: output::measure_terminal(),
         quiet: args.appearance.quiet,
         verbose: args.appearance.verbose && !args.appearance.quiet,
         interrupt: Interrupt::create_interrupt_for_signals().with_watchdog(warnings::print_message),
@@ -174,6 +156,11 @@ pub fn run(registry: &Registry) -> ExitCode {
     crate::guest::end_helper_processes();
     interrupt.end_process_by_signal();
     code
+}
+
+fn parse_arguments() -> Result<CommandLineArguments, clap::Error> {
+    let matches = help::group_commands(CommandLineArguments::command()).try_get_matches()?;
+    CommandLineArguments::from_arg_matches(&matches)
 }
 
 struct CommandContext<'a> {

@@ -1,17 +1,19 @@
 //! Writes the output of commands to stdout. The last lines of the output contain the verdict.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
 use anstream::{AutoStream, ColorChoice};
 use clap::Args;
+use clap::error::ErrorKind;
 
+use super::help::wrap_help;
 use super::{CommandContext, ExitCode, results_folder};
 use crate::base::SimTime;
 use crate::base::long_text::is_terminal_control;
 use crate::check::Verdict;
 use crate::report::palette::{FAINT, HEADING, is_invisible_control_character, style_text};
-use crate::report::wrap::DEFAULT_WIDTH;
+use crate::report::wrap::{DEFAULT_WIDTH, wrap_text};
 use crate::scenario::{ExpectedVerdict, NO_VIOLATION};
 
 #[derive(Clone, Copy, Debug, Args)]
@@ -29,8 +31,7 @@ pub(super) struct OutputOptions {
         help_heading = "Output"
     )]
     pub(super) quiet: bool,
-    /// Print more: all settings and counters, and long lines in full, with `run` and `replay`; a
-    /// line for each seed with `sweep`; all tables and rankings with `compare`
+    /// Print more: all tables, settings and counters, and long lines in full
     #[arg(long, short, global = true, help_heading = "Output")]
     pub(super) verbose: bool,
 }
@@ -140,13 +141,25 @@ impl<W: Write> Write for EscapingWriter<W> {
     }
 }
 
+/// Returns the number of columns, if stdout is a terminal.
+pub(super) fn measure_terminal() -> Option<usize> {
+    let is_terminal = io::stdout().is_terminal();
+    is_terminal.then(|| console::Term::stdout().size().1.into())
+}
+
 pub(super) fn print_help_or_usage_error(message: &clap::Error) -> ExitCode {
     let is_error = message.exit_code() != 0;
+    let mut text = message.render().ansi().to_string();
+    if !is_error || message.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
+        text = wrap_help(&text, measure_terminal().unwrap_or(DEFAULT_WIDTH));
+    }
+
     let printed = if is_error {
         let mut err = EscapingWriter::for_terminal(anstream::stderr());
-        write!(err, "{}", message.render().ansi())
+        err.write_all(text.as_bytes())
     } else {
-        message.print().and_then(|()| io::stdout().flush())
+        let mut out = anstream::stdout();
+        out.write_all(text.as_bytes()).and_then(|()| out.flush())
     };
 
     let failure = printed
@@ -173,9 +186,24 @@ impl CommandContext<'_> {
         }
     }
 
+    pub(super) fn wrap(&self, text: &str) -> String {
+        wrap_text(text, self.text_width())
+    }
+
+    /// Formats the result with which the text of a command begins. Further lines are its details.
+    pub(super) fn format_answer(&self, answer: &str) -> String {
+        let (first, details) = answer.split_at(answer.find('\n').unwrap_or(answer.len()));
+        self.wrap(&format!("{}{details}\n", style_text(HEADING, first)))
+    }
+
+    /// The verbose text of many runs is long, so it ends with a summary.
+    pub(super) fn write_closing_sentence(&mut self, sentence: &str) -> io::Result<()> {
+        let sentence = style_text(HEADING, sentence);
+        writeln!(self.choose_output_stream(), "\n{sentence}")
+    }
+
     pub(super) fn write_verdict_and_paths(
         &mut self,
-        summary_line: &str,
         (code, verdict): (ExitCode, &str),
         results: Option<&Path>,
         replay: Option<&str>,
@@ -184,9 +212,6 @@ impl CommandContext<'_> {
         let out = self.choose_output_stream();
         if !is_quiet {
             writeln!(out)?;
-        }
-        if !is_quiet && !summary_line.is_empty() {
-            writeln!(out, "{}\n", style_text(HEADING, summary_line))?;
         }
 
         let verdict = style_text(code.choose_verdict_color(), verdict);

@@ -17,7 +17,7 @@ use crate::report::csv_writer::CsvWriter;
 use crate::report::palette::{FAINT, style_text};
 use crate::sweep::{count_available_threads, in_order};
 
-/// Measure how many keys move when a server joins or leaves, and how evenly keys are spread
+/// Measure how evenly keys are spread, and how many move when servers change
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -88,9 +88,9 @@ struct Row {
 }
 
 const HEADING: &str = concat!(
-    "                                 % moved at a join         % moved at a leave      % \
-     deviation   highest\n",
-    "servers  method              measured formula  needed   measured formula  needed   measured \
+    "                                % moved at a join        % moved at a leave      % \
+     deviation highest\n",
+    "servers  method             measured formula  needed measured formula  needed measured \
      formula  load",
 );
 
@@ -260,7 +260,7 @@ fn format_row(row: &Row) -> String {
     let leave = format_shares(&[Some(row.leave), row.expected_leave, Some(row.needed_leave)]);
     let deviation = format_shares(&[Some(row.deviation), row.expected_deviation]);
     format!(
-        "{:>7}  {:<20}{join}   {leave}   {deviation}{:>6.2}",
+        "{:>7}  {:<19}{join} {leave} {deviation}{:>6.2}",
         row.servers, row.method, row.max_load
     )
 }

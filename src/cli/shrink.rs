@@ -144,7 +144,8 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let mut details = if session.quiet {
         String::new()
     } else {
-        shrunk.format_report(&explanation, seconds)
+        let answer = session.format_answer(&shrunk.summarize());
+        answer + &session.wrap(&shrunk.format_report(&explanation, seconds))
     };
     if let Some(limit) = timeline.describe_reached_limit() {
         details += &format!("note: {limit}\n");

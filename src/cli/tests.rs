@@ -494,7 +494,10 @@ fn long_texts_are_shortened_unless_verbose() {
         let text = execute(command);
         assert_eq!(count_long_lines(&text), 0, "{command}");
         assert!(
-            text.contains("characters; `replay --verbose` prints all)"),
+            text.split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ")
+                .contains("characters; `replay --verbose` prints all)"),
             "{text}"
         );
     }
@@ -514,19 +517,22 @@ fn kinds_of_failure_with_one_message_look_different() {
 
     let failures: Vec<&str> = text
         .lines()
-        .filter(|line| line.starts_with("seed "))
+        .filter(|line| line.starts_with("  seed "))
         .collect();
     assert_eq!(failures.len(), 2, "{text}");
-    assert!(!failures[0].contains("(kind: ") && failures[1].contains("(kind: own-check/rare)"));
 
     assert!(
-        text.contains("\n  own-check  ") && text.contains("\n  own-check/rare  "),
+        text.contains("\nown-check in ") && text.contains("\nown-check/rare in "),
         "{text}"
     );
     assert!(
         text.contains("\none bug can cause several kinds of failure\n"),
         "{text}"
     );
+
+    let (_, quiet) = execute_with_registry(&folder, &registry, "sweep --seeds 0..4 -q").unwrap();
+    assert_eq!(quiet.matches("(kind: ").count(), 1, "{quiet}");
+    assert!(quiet.contains("(kind: own-check/rare)"), "{quiet}");
     std::fs::remove_dir_all(folder).unwrap();
 }
 

@@ -42,6 +42,39 @@ pub(crate) trait ClusterView {
     fn list_declared_quorums(&self, available: &[NodeId]) -> Option<Vec<Quorum>>;
 }
 
+/// What the message of a failed check says about a node.
+#[derive(PartialEq)]
+struct NodeState {
+    /// This text names its node, so no other node has the same state.
+    unavailability: Option<String>,
+    waits_for: Option<String>,
+    is_cut_off: bool,
+}
+
+impl NodeState {
+    fn describe(&self, nodes: &[NodeId]) -> String {
+        if let Some(text) = &self.unavailability {
+            return text.clone();
+        }
+
+        let subject = match nodes {
+            [node] => node.to_string(),
+            _ => format!("each of {}", format_node_list(nodes)),
+        };
+        let partition = if self.is_cut_off {
+            ", and a partition cuts it off"
+        } else {
+            ""
+        };
+
+        // A protocol can return a noun as well as a verb, so its text follows a colon.
+        match &self.waits_for {
+            Some(state) => format!("{subject}: {state}{partition}"),
+            None => format!("{subject} is running{partition}"),
+        }
+    }
+}
+
 impl dyn ClusterView + '_ {
     /// Checks that available, connected nodes form the necessary quorums. If the protocol declares
     /// no quorums, `quorum` nodes must be connected. The error names a quorum with too few
@@ -196,27 +229,10 @@ impl dyn ClusterView + '_ {
             .join("; ")
     }
 
-    /// Returns one line for each node. Of a large cluster, the leader and the unavailable nodes
-    /// have priority.
+    /// Returns a line for each unavailable node, and one for each state of the other nodes. Of a
+    /// large cluster, the leader and the unavailable nodes have priority.
     pub(crate) fn describe_each_node(&self) -> Vec<String> {
         let connected = self.find_largest_connected_group(&self.list_available_nodes());
-        let describe = |node: &NodeId| {
-            if let Some(text) = self.describe_unavailable_node(*node) {
-                return text;
-            }
-
-            let partition = if connected.contains(node) {
-                ""
-            } else {
-                ", and a partition cuts it off"
-            };
-
-            // A protocol can return a noun as well as a verb, so its text follows a colon.
-            match self.waits_for(*node) {
-                Some(state) => format!("{node}: {state}{partition}"),
-                None => format!("{node} is running{partition}"),
-            }
-        };
 
         let mut nodes = self.list_all_nodes();
         let omitted = nodes.len().saturating_sub(MAX_NAMED);
@@ -224,7 +240,19 @@ impl dyn ClusterView + '_ {
         nodes.truncate(MAX_NAMED);
         nodes.sort_unstable();
 
-        let mut lines: Vec<String> = nodes.iter().map(describe).collect();
+        let find_state = |node: NodeId| NodeState {
+            unavailability: self.describe_unavailable_node(node),
+            waits_for: self.waits_for(node),
+            is_cut_off: !connected.contains(&node),
+        };
+
+        let mut lines = Vec::new();
+        while let Some(&first) = nodes.first() {
+            let state = find_state(first);
+            let alike = nodes.extract_if(.., |node| *node == first || find_state(*node) == state);
+            lines.push(state.describe(&alike.collect::<Vec<_>>()));
+        }
+
         if omitted > 0 {
             lines.push(format!(
                 "and {}",

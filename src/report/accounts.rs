@@ -40,6 +40,50 @@ pub(super) fn format_accounts(figures: &RunFigures) -> String {
     text
 }
 
+/// Returns a text such as "longest: writes 2s, reads 1s, a key 3s", or `None` if the run does not
+/// report outages.
+pub(super) fn describe_longest_outages(figures: &RunFigures) -> Option<String> {
+    figures.get(Outages, Longest)?;
+
+    let mut parts = Vec::new();
+    for (group, operations) in FigureGroup::OPERATIONS {
+        if let Some(duration) = describe_longest_duration(figures, group) {
+            let part = name_part_of_outage(figures, group);
+            let place = part.map_or(String::new(), |part| format!(" in {part}"));
+            parts.push(format!("{operations} {duration}{place}"));
+        }
+    }
+
+    for (group, subject) in FigureGroup::SUBJECTS {
+        if let Some(duration) = describe_longest_duration(figures, group) {
+            parts.push(format!("a {subject} {duration}"));
+        }
+    }
+
+    if parts.is_empty() {
+        let min = SimDuration::from_ns(figures.get(Outages, MinDuration)?);
+        return Some(format!("none of {min} or more"));
+    }
+    Some(format!("longest: {}", parts.join(", ")))
+}
+
+fn describe_longest_duration(figures: &RunFigures, group: FigureGroup) -> Option<String> {
+    let ns = figures.get(group, Longest).filter(|ns| *ns > 0)?;
+    Some(prefix_lower_bound(
+        figures.is_set(group, LowerBound),
+        SimDuration::from_ns(ns),
+    ))
+}
+
+/// Returns `None` if the longest outage is one of the whole cluster.
+fn name_part_of_outage(figures: &RunFigures, group: FigureGroup) -> Option<String> {
+    let part = figures.get(group, LongestPart)?;
+    Some(format!(
+        "{} {part}",
+        figures.part_name.as_deref().unwrap_or("part")
+    ))
+}
+
 /// Returns a line for each figure with a label that no sentence reports.
 pub(super) fn format_further_figures(figures: &RunFigures) -> String {
     let mut table = Table::default();
@@ -65,8 +109,8 @@ pub(super) fn format_further_figures(figures: &RunFigures) -> String {
     table.to_string()
 }
 
-/// Returns a text such as "50s for writes of key 10, from 9.6s; 2 of 20 keys affected", or `None`
-/// without an outage.
+/// Returns a text such as "50s for writes of key 10, from 9.6s; 2 of 20 keys in use at that
+/// time", or `None` without an outage.
 pub(super) fn describe_partial_outage(
     figures: &RunFigures,
     group: FigureGroup,
@@ -86,7 +130,7 @@ pub(super) fn describe_partial_outage(
     };
 
     Some(format!(
-        "{duration} for {operations}{name}, from {start}{end}; {affected} affected"
+        "{duration} for {operations}{name}, from {start}{end}; {affected} in use at that time"
     ))
 }
 
@@ -127,8 +171,7 @@ fn describe_extent(
     group: FigureGroup,
     subject: &str,
 ) -> Option<(String, &'static str, String)> {
-    let ns = figures.get(group, Longest).filter(|ns| *ns > 0)?;
-    let duration = prefix_lower_bound(figures.is_set(group, LowerBound), SimDuration::from_ns(ns));
+    let duration = describe_longest_duration(figures, group)?;
     let end = if figures.is_set(group, LongestOngoing) {
         " to the end of the run"
     } else {
@@ -144,7 +187,7 @@ fn describe_extent(
     Some((duration, end, affected))
 }
 
-fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<String> {
+pub(super) fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<String> {
     let is_bound = figures.is_set(Losses, LowerBound);
     let dirty_reads = pluralize(
         figures.get(Losses, DirtyReads)?,
@@ -229,10 +272,8 @@ pub(super) fn describe_longest_outage(figures: &RunFigures, group: FigureGroup) 
     let is_lower_bound = figures.is_set(group, LowerBound);
 
     let duration = prefix_lower_bound(is_lower_bound, read_duration(Longest));
-    let place = match figures.get(group, LongestPart) {
-        Some(part) => format!("{} {part}", figures.part_name.as_deref().unwrap_or("part")),
-        None => "the whole cluster".to_owned(),
-    };
+    let place =
+        name_part_of_outage(figures, group).unwrap_or_else(|| "the whole cluster".to_owned());
 
     let operations = FigureGroup::OPERATIONS
         .iter()

@@ -9,7 +9,7 @@ use crate::history::OutcomeCounts;
 pub(crate) trait FileResults {
     fn to_check_report(&self) -> CheckReport;
 
-    /// Returns the line above the verdict.
+    /// Returns the answer, with which the text begins.
     fn summarize(&self) -> String;
 
     /// Returns the text that `--quiet` omits.

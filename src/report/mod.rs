@@ -2,13 +2,14 @@
 //! produces.
 //!
 //! * [`RunResults`] serializes to `results.json`.
-//! * [`summary()`] formats the text for the terminal.
+//! * [`summary()`] formats the tables for the terminal.
 //! * [`write_operations`] writes `ops.csv`.
 //! * [`Latencies`] computes percentiles of the latency.
 //!
 //! `docs/reference/results.md` describes all fields and columns.
 
 pub(crate) mod accounts;
+mod brief;
 pub mod charts;
 pub(crate) mod checked_file;
 pub(crate) mod csv_writer;
@@ -32,6 +33,7 @@ mod timeline;
 pub(crate) mod workload_check;
 pub(crate) mod wrap;
 
+pub(crate) use brief::format_brief_summary;
 pub(crate) use figure_statistics::FigureStatistics;
 pub use files::{
     FileBatch, FileError, PartialFileWriter, lock_folder, remove_abandoned_files, remove_old_files,

@@ -1,6 +1,7 @@
 //! Formats the figures that only the run of a program has, as text and as JSON.
 
 use super::palette::escape_for_terminal;
+use super::summary::format_row;
 use super::{Json, Table};
 use crate::base::pluralize;
 use crate::history::OutcomeCounts;
@@ -75,9 +76,39 @@ pub(super) fn format_program_figures(report: &ProgramReport, operations: Outcome
     format!("\n{table}\n{}", format_remarks(report, operations))
 }
 
+/// Keeps the figures for which the challenges of Gossip Glomers set goals.
+pub(super) fn format_brief_program_figures(
+    report: &ProgramReport,
+    operations: OutcomeCounts,
+) -> String {
+    let mut text = String::new();
+
+    let messages = report.messages.servers;
+    if let Some(ratio) = divide_by_operations(messages, operations)
+        && messages > 0
+    {
+        let value = format!("{messages} between servers, {ratio:.2} per operation");
+        text += &format_row("messages", &value);
+    }
+
+    let mut latencies = Vec::new();
+    for (quantile, latency) in report.list_stable_latencies() {
+        latencies.push(format!(
+            "{} {}",
+            name_quantile(quantile),
+            latency.as_ms_f64()
+        ));
+    }
+    if !latencies.is_empty() {
+        text += &format!("stable latency in ms  {}\n", latencies.join(", "));
+    }
+
+    text + &format_remarks(report, operations)
+}
+
 fn format_remarks(report: &ProgramReport, operations: OutcomeCounts) -> String {
     let mut text = String::new();
-    let mut row = |label: &str, value: String| text += &format!("{label:<14}{value}\n");
+    let mut row = |label: &str, value: String| text += &format_row(label, &value);
 
     if operations.total() > 0 {
         // Rounding down keeps 100 % for runs without a failure.

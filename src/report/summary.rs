@@ -1,4 +1,4 @@
-//! Formats the summary of a run as text.
+//! Formats the tables of a run, which `atropos run --verbose` prints.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +19,7 @@ use crate::run::{
 };
 use crate::scenario::Scenario;
 
-/// Formats the text that `atropos run` prints: the checks, operations, latencies and counters of a
-/// run.
+/// Formats the tables of a run: its checks, operations, latencies and counters.
 ///
 /// `operations` belong to the history of `outcome`. If `verbose` is true, the text also has the
 /// settings, further counters, and long messages of checks in full.
@@ -59,15 +58,7 @@ pub fn summary(
     }
     text += &format!("\n{}", format_counters(outcome, results, verbose));
 
-    // Swarm testing selects moments at random, and a violation ends a run before its later faults.
-    if scenario.swarm.is_none() && outcome.violation().is_none() {
-        for moment in &outcome.unreached_moments {
-            text += &format!(
-                "a fault did not occur, because the nodes did not report the moment `{moment}` \
-                 often enough\n"
-            );
-        }
-    }
+    text += &format_unreached_moments(scenario, outcome);
 
     let timeline = draw_timeline_of_run(scenario, outcome, operations);
     if !timeline.is_empty() {
@@ -83,16 +74,11 @@ pub fn summary(
 
 /// Formats the rows from `throughput` to `run`.
 fn format_run_figures(outcome: &Outcome, results: &RunResults, figures: &RunFigures) -> String {
-    let RunResults {
-        events,
-        sim_seconds,
-        digest,
-        ..
-    } = results;
+    let sim_seconds = results.sim_seconds;
     let mut text = String::new();
-    let mut row = |label: &str, value: String| text += &format!("{label:<14}{value}\n");
+    let mut row = |label: &str, value: String| text += &format_row(label, &value);
 
-    let throughput = if *sim_seconds == 0.0 {
+    let throughput = if sim_seconds == 0.0 {
         "the run ended at time 0".to_owned()
     } else {
         let rate = results.operations.ok as f64 / sim_seconds;
@@ -114,21 +100,45 @@ fn format_run_figures(outcome: &Outcome, results: &RunResults, figures: &RunFigu
         row("sometimes", format_expected_events(results));
     }
 
-    let wall = results
-        .wall_seconds
-        .map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
-    row(
-        "run",
-        format!(
-            "{} in {sim_seconds:.3} simulated seconds{wall}, digest {digest}",
-            pluralize(events, "event", "events")
-        ),
-    );
+    row("run", describe_extent_of_run(results));
 
     text
 }
 
-fn draw_timeline_of_run(
+/// The values begin in the same column as the timeline.
+pub(super) fn format_row(label: &str, value: &str) -> String {
+    format!("{label:<14}{value}\n")
+}
+
+pub(super) fn describe_extent_of_run(results: &RunResults) -> String {
+    let events = pluralize(results.events, "event", "events");
+    let wall = results
+        .wall_seconds
+        .map_or(String::new(), |seconds| format!(" (took {seconds:.2} s)"));
+
+    format!(
+        "{events} in {:.3} simulated seconds{wall}, digest {}",
+        results.sim_seconds, results.digest
+    )
+}
+
+pub(super) fn format_unreached_moments(scenario: &Scenario, outcome: &Outcome) -> String {
+    let mut text = String::new();
+
+    // Swarm testing selects moments at random, and a violation ends a run before its later faults.
+    if scenario.swarm.is_none() && outcome.violation().is_none() {
+        for moment in &outcome.unreached_moments {
+            text += &format!(
+                "a fault did not occur, because the nodes did not report the moment `{moment}` \
+                 often enough\n"
+            );
+        }
+    }
+
+    text
+}
+
+pub(super) fn draw_timeline_of_run(
     scenario: &Scenario,
     outcome: &Outcome,
     operations: &[HistoryOperation],
@@ -191,17 +201,28 @@ pub fn format_failed_checks(outcome: &Outcome) -> String {
 }
 
 fn format_run_heading(scenario: &Scenario, outcome: &Outcome, results: &RunResults) -> String {
+    let mut text = format_run_title(scenario, results);
+    if let Some(description) = &scenario.description {
+        text += &format!("{}\n", escape_for_terminal(description));
+    }
+
+    text + &format_choices_of_run(scenario, outcome, results)
+}
+
+pub(super) fn format_run_title(scenario: &Scenario, results: &RunResults) -> String {
     let RunResults { protocol, seed, .. } = results;
     let nodes = pluralize(scenario.nodes, "node", "nodes");
     let name = style_text(HEADING, escape_for_terminal(&results.scenario));
-    let mut text = format!("{name}: {protocol}, {nodes}, seed {seed}\n");
-    text.extend(
-        scenario
-            .description
-            .iter()
-            .map(|description| escape_for_terminal(description) + "\n"),
-    );
+    format!("{name}: {protocol}, {nodes}, seed {seed}\n")
+}
 
+/// Says what the seed and the command line have chosen.
+pub(super) fn format_choices_of_run(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    results: &RunResults,
+) -> String {
+    let mut text = String::new();
     if let Some(name) = scenario.name_of_variant() {
         text += &format!(
             "variant selected by this seed: {}\n",
@@ -298,7 +319,7 @@ fn format_checks(outcome: &Outcome, verbose: bool) -> String {
 }
 
 /// Without the note, a valid `liveness` would contradict an outage that lasts to the end.
-fn explain_late_recovery(outcome: &Outcome, check: &CheckResult) -> Option<String> {
+pub(super) fn explain_late_recovery(outcome: &Outcome, check: &CheckResult) -> Option<String> {
     let OutageAccount { reads, writes, .. } = outcome.outages?;
     let has_ongoing_outage = reads
         .iter()
@@ -310,7 +331,7 @@ fn explain_late_recovery(outcome: &Outcome, check: &CheckResult) -> Option<Strin
 }
 
 /// If the report has an account of losses, the measure `durability` does not repeat its figures.
-fn format_measures(measures: &Measures, has_loss_account: bool) -> String {
+pub(super) fn format_measures(measures: &Measures, has_loss_account: bool) -> String {
     let describe_durability = if has_loss_account {
         describe_other_anomalies
     } else {
@@ -436,7 +457,7 @@ fn format_operation_counts(results: &RunResults) -> Table {
     table
 }
 
-fn describe_election(
+pub(super) fn describe_election(
     Election {
         after_crash,
         leader,
@@ -473,7 +494,7 @@ fn describe_election(
     )
 }
 
-fn format_expected_events(results: &RunResults) -> String {
+pub(super) fn format_expected_events(results: &RunResults) -> String {
     let event = |RequiredEventResult {
                      sight,
                      check,

@@ -14,12 +14,39 @@ use crate::check::{
 };
 use crate::run::{CheckResult, LIMITS, LIVENESS, Outcome, PANIC};
 
-/// Commands print the full reason for the verdict above the summary line.
+/// Commands print the full reason for the verdict beside a summary line.
 const MAX_LENGTH: usize = 140;
+
+/// How a sentence about a run is used.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Form {
+    /// One line, which can stand alone.
+    Summary,
+    /// The start of the brief report, whose rows have the outages but not the reason.
+    Answer,
+}
+
+impl Form {
+    fn fit_reason(self, reason: &str) -> String {
+        match self {
+            Form::Summary => shorten_reason(reason),
+            Form::Answer => shorten_message(reason).replace('\n', "\n  "),
+        }
+    }
+}
 
 /// Unless a check found a violation, the line also names lost writes, outages and blocked work.
 pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
-    let verdict = summarize_verdict(outcome, expected);
+    describe_run(outcome, expected, Form::Summary)
+}
+
+/// States the result of a run with its whole reason, which can take several lines.
+pub(crate) fn format_answer_of_run(outcome: &Outcome, expected: Option<bool>) -> String {
+    describe_run(outcome, expected, Form::Answer)
+}
+
+fn describe_run(outcome: &Outcome, expected: Option<bool>, form: Form) -> String {
+    let verdict = summarize_verdict(outcome, expected, form);
     if outcome.verdict == Verdict::Invalid {
         return verdict;
     }
@@ -31,13 +58,19 @@ pub fn summarize_run(outcome: &Outcome, expected: Option<bool>) -> String {
     };
     let levels = list_checked_levels(outcome);
 
+    // A key or client that never recovered belongs into the answer.
+    let names_outages = form == Form::Summary
+        || FigureGroup::SUBJECTS
+            .iter()
+            .any(|(group, _)| figures.is_set(*group, FigureField::LongestOngoing));
+
     let private = outcome.private();
     let notes = [
         private
             .has_only_writes
             .then(|| "no read was judged".to_owned()),
         describe_ongoing_outage(&figures),
-        summarize_partial_outages(|_| Some(&figures)),
+        summarize_partial_outages(|_| Some(&figures)).filter(|_| names_outages),
         private.blocked_work.clone(),
     ];
 
@@ -147,16 +180,16 @@ pub(crate) fn format_violation_reason(check: &CheckResult) -> String {
     format!("{}: {at}{}", check.name, lines.join(separator))
 }
 
-fn summarize_verdict(outcome: &Outcome, expected: Option<bool>) -> String {
-    match (
-        outcome.verdict,
-        outcome
-            .checks
-            .iter()
-            .find(|check| check.verdict == outcome.verdict),
-    ) {
+/// Returns the first check that keeps the run from being valid.
+pub(super) fn find_deciding_check(outcome: &Outcome) -> Option<&CheckResult> {
+    let mut checks = outcome.checks.iter();
+    checks.find(|check| check.verdict == outcome.verdict && check.verdict != Verdict::Valid)
+}
+
+fn summarize_verdict(outcome: &Outcome, expected: Option<bool>, form: Form) -> String {
+    match (outcome.verdict, find_deciding_check(outcome)) {
         (Verdict::Valid, _) => summarize_valid_run(outcome, expected),
-        (Verdict::Invalid, Some(check)) => summarize_violation(check, expected),
+        (Verdict::Invalid, Some(check)) => summarize_violation(check, expected, form),
         (
             Verdict::Unknown,
             Some(CheckResult {
@@ -171,7 +204,8 @@ fn summarize_verdict(outcome: &Outcome, expected: Option<bool>) -> String {
             )
         }
         (Verdict::Unknown, Some(one)) => {
-            format_inconclusive_result(one.detail.as_deref().or(Some(one.name)))
+            let reason = one.detail.as_deref().unwrap_or(one.name);
+            format!("Inconclusive: {}.", form.fit_reason(reason))
         }
         (_, None) => format!("The run is {}.", outcome.verdict),
     }
@@ -291,16 +325,19 @@ fn summarize_valid_run(outcome: &Outcome, expected: Option<bool>) -> String {
     format!("No violation in {}{against}.", parts.join(", "))
 }
 
-fn summarize_violation(check: &CheckResult, expected: Option<bool>) -> String {
+fn summarize_violation(check: &CheckResult, expected: Option<bool>, form: Form) -> String {
     let detail = check.detail.as_deref().unwrap_or("no reason is known");
     if check.name == PANIC {
-        return format!("The protocol panicked {}", shorten_reason(detail));
+        return format!("The protocol panicked {}", form.fit_reason(detail));
     }
 
     let when = find_unstated_time(check).map_or(String::new(), |at| format!(" at {at}"));
 
-    // The first line of a detail has the reason. The report above has the other lines.
-    let detail = detail.lines().next().unwrap_or_default();
+    // The first line of a detail has the reason.
+    let detail = match form {
+        Form::Summary => detail.lines().next().unwrap_or_default(),
+        Form::Answer => detail,
+    };
     let met = if expected == Some(true) {
         ", as expected"
     } else {
@@ -309,7 +346,7 @@ fn summarize_violation(check: &CheckResult, expected: Option<bool>) -> String {
 
     format!(
         "Violation{when}{met}: {}",
-        shorten_reason(&format!("{}: {detail}", check.name))
+        form.fit_reason(&format!("{}: {detail}", check.name))
     )
 }
 

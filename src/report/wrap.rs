@@ -6,35 +6,50 @@ use anstream::adapter::strip_str;
 pub(crate) const DEFAULT_WIDTH: usize = 100;
 /// A narrower column is harder to read than a line that the terminal breaks.
 const MIN_COLUMN_WIDTH: usize = 30;
+/// Nested items are indented by two spaces, so the rest of an item gets more.
+const ITEM_INDENT: usize = 4;
 
 /// Breaks each line that is wider than `width` at spaces. Two spaces separate columns, and a line
 /// continues below its last column.
 pub(crate) fn wrap_text(text: &str, width: usize) -> String {
-    let mut lines = Vec::new();
-    for line in text.split('\n') {
-        if measure_width(line) <= width {
-            lines.push(line.to_owned());
-        } else {
-            let (start, rest) = line.split_at(find_last_column(line, width));
-            lines.push(wrap_last_column(start, rest, width));
-        }
+    let lines = text.split('\n').map(|line| wrap_line(line, width));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+fn wrap_line(line: &str, width: usize) -> String {
+    if measure_width(line) <= width {
+        return line.to_owned();
     }
 
-    lines.join("\n")
+    // A break would scatter the cells of a wide table or picture.
+    let (start, rest) = line.split_at(find_last_column(line, width));
+    if rest.contains("  ") {
+        return line.to_owned();
+    }
+
+    let is_item = !start.is_empty() && start.trim().is_empty();
+    let hanging = if is_item { ITEM_INDENT } else { 0 };
+    wrap_words(start, rest, width, hanging)
 }
 
 /// Puts `text` after `start`, and continues it below its first word.
 pub(crate) fn wrap_last_column(start: &str, text: &str, width: usize) -> String {
-    let indent = measure_width(start);
-    let room = width.saturating_sub(indent).max(MIN_COLUMN_WIDTH);
+    wrap_words(start, text, width, 0)
+}
+
+/// Further lines begin `hanging` characters to the right of the first word of `text`.
+fn wrap_words(start: &str, text: &str, width: usize, hanging: usize) -> String {
+    let column = measure_width(start);
+    let indent = column + hanging;
+    let room = width.saturating_sub(column).max(MIN_COLUMN_WIDTH);
 
     let mut wrapped = start.to_owned();
     let mut used = 0;
-    for word in split_into_words(text, room) {
+    for word in split_into_words(text, room - hanging) {
         if used > 0 && used + measure_width(word.trim_end()) > room {
             wrapped.truncate(wrapped.trim_end().len());
             wrapped += &format!("\n{:indent$}", "");
-            used = 0;
+            used = hanging;
         }
 
         wrapped += word;
@@ -49,12 +64,12 @@ fn measure_width(text: &str) -> usize {
     strip_str(text).map(|part| part.chars().count()).sum()
 }
 
-/// Returns the offset of the last column that begins in the left half of the terminal.
+/// Returns the offset of the last column that has enough room.
 fn find_last_column(line: &str, width: usize) -> usize {
     let mut column = 0;
     for (gap, _) in line.match_indices("  ") {
         let next = line.len() - line[gap..].trim_start_matches(' ').len();
-        if measure_width(&line[..next]) > width / 2 {
+        if measure_width(&line[..next]) + MIN_COLUMN_WIDTH > width {
             break;
         }
         column = next;
@@ -95,6 +110,17 @@ mod tests {
     }
 
     #[test]
+    fn items_hang_and_wide_pictures_stay() {
+        assert_eq!(
+            wrap_text("  n0 votes for n1, crashes, and then votes for n3", 40),
+            "  n0 votes for n1, crashes, and then\n      votes for n3"
+        );
+
+        let picture = "process 2  read -> 1                   |--|  <- impossible";
+        assert_eq!(wrap_text(picture, 50), picture);
+    }
+
+    #[test]
     fn colours_take_no_room() {
         let line = format!("{} {}", style_text(BAD, "é".repeat(20)), "x".repeat(19));
         assert_eq!(wrap_text(&line, 40), line);
@@ -111,13 +137,13 @@ mod tests {
 
     #[test]
     fn every_width_keeps_all_words() {
-        let text = "  label  `é ü` one  two `unclosed ü three ".repeat(9);
-        for width in 0..120 {
+        let text = "  label  ".to_owned() + &"`é ü` one two `unclosed ü three ".repeat(9);
+        for width in 40..120 {
             let wrapped = wrap_text(&text, width);
             assert!(wrapped.split_whitespace().eq(text.split_whitespace()));
 
             let longest = wrapped.lines().map(measure_width).max().unwrap();
-            assert!(longest <= width.max(2 * MIN_COLUMN_WIDTH), "{wrapped}");
+            assert!(longest <= width, "{wrapped}");
         }
     }
 }

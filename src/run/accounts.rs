@@ -59,7 +59,8 @@ impl EndedRun<'_> {
             // An operation with several keys has no single shard.
             accounts.shards = Vec::new();
         } else {
-            accounts.losses = LossAccount::of_run(execution, self.operations, &self.setup.model);
+            accounts.losses =
+                LossAccount::of_run(execution, self.operations, self.history, &self.setup.model);
         }
 
         accounts

@@ -155,7 +155,15 @@ impl<'a> HistoryChecker<'a> {
     /// A history cannot tell a stale read from a loss, but the surviving state can.
     fn check_durability(&mut self, model: &Specification) -> CheckReport {
         let case = self.case;
-        let mut found = Durability::from_proven_losses(case, model);
+
+        // With the surviving state, no estimate of the replicas' lag is needed.
+        let is_exact = self.outcome.losses.is_some_and(|losses| losses.is_exact);
+        let events: &[_] = if is_exact {
+            &[]
+        } else {
+            &self.outcome.history.events
+        };
+        let mut found = Durability::from_possible_losses(case, events, model, &|_| true);
 
         if found
             .as_ref()
@@ -163,7 +171,7 @@ impl<'a> HistoryChecker<'a> {
             && let Some(lost) = list_lost_operations(self.execution, case.operations())
         {
             let is_lost = |operation| lost.binary_search(&operation).is_ok();
-            found = Durability::from_possible_losses(case, model, &is_lost);
+            found = Durability::from_possible_losses(case, &[], model, &is_lost);
             self.outcome.private_mut().lost_operations = Some(lost);
         }
 

@@ -11,7 +11,7 @@ use super::panics::catch_panic;
 use crate::base::HashTable;
 use crate::check::{ProvenLosses, SelectedModel};
 use crate::engine::Power;
-use crate::history::{Completion, Function, HistoryOperation, Value};
+use crate::history::{Completion, Function, History, HistoryOperation, Value};
 use crate::process::Lineage;
 
 /// Counts the lost writes and dirty reads of a run. An acknowledged write is lost if the surviving
@@ -35,10 +35,11 @@ impl LossAccount {
     pub(super) fn of_run(
         execution: &dyn Execution,
         operations: &[HistoryOperation],
+        history: &History,
         model: &SelectedModel,
     ) -> Option<Self> {
         LossAccount::of_survivors(execution, operations, Power::On)
-            .or_else(|| LossAccount::of_history(operations, model))
+            .or_else(|| LossAccount::of_history(operations, history, model))
     }
 
     pub(super) fn of_survivors(
@@ -55,8 +56,13 @@ impl LossAccount {
         Some(accesses.count_losses(&survivors))
     }
 
-    fn of_history(operations: &[HistoryOperation], model: &SelectedModel) -> Option<Self> {
-        let proven = ProvenLosses::of(operations, model.specification.as_ref().ok()?).ok()?;
+    fn of_history(
+        operations: &[HistoryOperation],
+        history: &History,
+        model: &SelectedModel,
+    ) -> Option<Self> {
+        let specification = model.specification.as_ref().ok()?;
+        let proven = ProvenLosses::with_times(operations, &history.events, specification).ok()?;
         Some(LossAccount {
             acknowledged: proven.acknowledged,
             lost: proven.lost.len() as u64,

@@ -125,10 +125,14 @@ impl ShrunkScenario {
             .collect()
     }
 
+    pub(crate) fn summarize(&self) -> String {
+        format!("Shrunk to {}.", self.size)
+    }
+
     /// `explanation` contains sentences about the violation. The search took `seconds` of real
     /// time.
     pub(crate) fn format_report(&self, explanation: &[String], seconds: f64) -> String {
-        let mut text = format!("{}\n{}\n", self.create_size_table(), self.description);
+        let mut text = format!("{}\n\n{}", self.description, self.create_size_table());
 
         let mut sections = vec![("explanation".to_owned(), explanation.to_vec())];
         sections.extend(self.list_findings());

@@ -39,6 +39,8 @@ pub(super) struct Explanation<'a> {
     cause_start: Option<SimTime>,
     /// False if the sentences show only the failure, or if the recording lacks a part of the run.
     is_cause_known: bool,
+    /// The index of the sentence that repeats the message of the check.
+    claim: Option<usize>,
     /// The page gives each gap between these times a similar width.
     pub(super) times: BTreeSet<SimTime>,
     pub(super) failed_at: Option<SimTime>,
@@ -74,6 +76,7 @@ impl<'a> Explanation<'a> {
             steps: BTreeSet::new(),
             cause_start: None,
             is_cause_known: false,
+            claim: None,
             times,
             failed_at: None,
         };
@@ -310,7 +313,21 @@ impl<'a> Explanation<'a> {
 
         // A sentence has one line.
         let claim = claim.replace('\n', "; ");
+        self.claim = Some(self.sentences.len());
         self.add(0, format!("`{}` is violated: {claim}.", check.name), None);
+    }
+
+    /// The details of the claim take its place.
+    pub(super) fn remove_claim(&mut self) {
+        let Some(index) = self.claim.take() else {
+            return;
+        };
+        self.sentences.remove(index);
+
+        let later = self.sentences[index..].iter_mut();
+        for detail in later.take_while(|sentence| sentence.depth > 0) {
+            detail.depth -= 1;
+        }
     }
 
     fn add_numbered(&mut self, text: String, subject: Subject) {
@@ -822,15 +839,22 @@ impl<'a> Explanation<'a> {
             }
         }
 
+        let mut silent = Vec::new();
         for lane in 0..recording.nodes.min(MAX_NODES) {
-            self.explain_final_state_of_node(lane, since);
+            self.explain_final_state_of_node(lane, since, &mut silent);
         }
+        self.name_silent_nodes(&silent, since);
 
         // These steps show the effect of the failure, so its history must not begin with them.
         self.steps.clear();
     }
 
-    fn explain_final_state_of_node(&mut self, lane: usize, since: SimTime) {
+    fn explain_final_state_of_node(
+        &mut self,
+        lane: usize,
+        since: SimTime,
+        silent: &mut Vec<usize>,
+    ) {
         let recording = self.recording;
         let at = self.failed_at.unwrap_or(recording.period.end);
         let Some(last) = recording
@@ -865,7 +889,7 @@ impl<'a> Explanation<'a> {
         }
 
         if !has_crashed {
-            self.explain_sent_messages(2, lane, since, at);
+            self.explain_sent_messages(2, lane, since, at, silent);
         }
     }
 
@@ -875,13 +899,38 @@ impl<'a> Explanation<'a> {
             .max(period.start);
 
         self.add(0, "Messages at the end of the run:".to_owned(), None);
+        let mut silent = Vec::new();
         for lane in 0..self.recording.nodes.min(MAX_NODES) {
-            self.explain_sent_messages(1, lane, since, period.end);
+            self.explain_sent_messages(1, lane, since, period.end, &mut silent);
         }
+        self.name_silent_nodes(&silent, since);
+    }
+
+    fn name_silent_nodes(&mut self, lanes: &[usize], since: SimTime) {
+        if lanes.is_empty() {
+            return;
+        }
+
+        let nodes = lanes.iter().map(|&lane| self.recording.label_lane(lane));
+        let nodes = nodes.collect::<Vec<_>>().join(", ");
+        let since = format_time(since);
+        self.add(
+            1,
+            format!("Since {since}, {nodes} sent no message to other nodes."),
+            None,
+        );
     }
 
     /// Counts the messages that a node sent to other nodes from `since` to `at`, and quotes the last.
-    fn explain_sent_messages(&mut self, depth: usize, lane: usize, since: SimTime, at: SimTime) {
+    /// A node without a message is added to `silent`.
+    fn explain_sent_messages(
+        &mut self,
+        depth: usize,
+        lane: usize,
+        since: SimTime,
+        at: SimTime,
+        silent: &mut Vec<usize>,
+    ) {
         let recording = self.recording;
         let node = recording.label_lane(lane);
 
@@ -897,25 +946,22 @@ impl<'a> Explanation<'a> {
             }
         }
 
+        let Some(last) = kinds.values().map(|(_, last)| *last).max() else {
+            silent.push(lane);
+            return;
+        };
+
         let counts: Vec<String> = kinds
             .iter()
             .map(|(kind, (count, _))| format!("{count} `{kind}`"))
             .collect();
-        let counts = if counts.is_empty() {
-            "no message".to_owned()
-        } else {
-            counts.join(", ")
-        };
-
-        let last = kinds.values().map(|(_, last)| *last).max();
-        let quoted = last.map_or(String::new(), |last| {
-            format!(" The last was {}.", quote(&recording.messages[last].text))
-        });
         let text = format!(
-            "Since {}, {node} has sent {counts} to other nodes.{quoted}",
-            format_time(since)
+            "Since {}, {node} has sent {} to other nodes. The last was {}.",
+            format_time(since),
+            counts.join(", "),
+            quote(&recording.messages[last].text)
         );
-        self.add(depth, text, last.map(Subject::Message));
+        self.add(depth, text, Some(Subject::Message(last)));
     }
 
     /// Prefers faults that are active at the failure, and then the latest ones.
@@ -935,8 +981,14 @@ impl<'a> Explanation<'a> {
         };
 
         self.add(0, heading, None);
-        for index in listed {
-            let FaultPeriod { period, text, .. } = &faults[index];
+
+        // A fault that hits several nodes at once takes one sentence.
+        for together in listed.chunk_by(|&one, &other| faults[one].period == faults[other].period) {
+            let texts = together.iter().map(|&index| faults[index].text.as_str());
+            let text = texts.collect::<Vec<_>>().join("; ");
+
+            let index = together[0];
+            let period = &faults[index].period;
             let start = format_time(period.start);
             let period = match period.end {
                 end if end == period.start => format!("At {start}"),

@@ -228,6 +228,13 @@ impl Timeline {
         Explanation::of_run(&self.recording, &self.operations, outcome).format_lines()
     }
 
+    /// Like [`Timeline::explain_failure`], for a text that has already stated the violation.
+    pub(crate) fn explain_cause(&self, outcome: &Outcome) -> Vec<String> {
+        let mut explanation = Explanation::of_run(&self.recording, &self.operations, outcome);
+        explanation.remove_claim();
+        explanation.format_lines()
+    }
+
     /// Returns the time of the earliest event that the explanation gives as a cause of the failure.
     /// If the result is `None`, the cause is not known, and only the whole trace is sure to contain
     /// it.

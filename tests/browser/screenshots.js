@@ -1,4 +1,4 @@
-// Writes the pictures of README.md and docs/reference/timeline.md to the folder in the first argument, by default docs/images.
+// Writes the pictures of README.md and the manual to the folder in the first argument, by default docs/images.
 
 import path from "node:path";
 import { createPage, launchBrowser, openPage, repository, waitForFrame } from "./pages.js";

@@ -26,7 +26,11 @@ fn run(folder: &Folder, flags: &str) -> (Ended, Value) {
 
 #[track_caller]
 fn assert_contains(text: &str, part: &str) {
-    assert!(text.contains(part), "no `{part}` in:\n{text}");
+    let unwrapped = crate::folder::unwrap_lines(text);
+    assert!(
+        text.contains(part) || unwrapped.contains(part),
+        "no `{part}` in:\n{text}"
+    );
 }
 
 #[test]
@@ -51,7 +55,7 @@ fn connections_resend_nothing_without_loss() {
 }
 
 #[test]
-fn outages_of_a_part_are_in_the_closing_sentence() {
+fn outages_of_a_part_are_in_the_summary() {
     for (case, subject, seconds, closing) in [
         (
             "locked-keys-no-outage",
@@ -73,7 +77,7 @@ fn outages_of_a_part_are_in_the_closing_sentence() {
         ),
     ] {
         let folder = open_case(case);
-        let (ended, results) = run(&folder, "");
+        let (ended, results) = run(&folder, "--verbose");
         let longest = &results["outages"][subject]["longest_ms"];
 
         assert!(
@@ -86,7 +90,10 @@ fn outages_of_a_part_are_in_the_closing_sentence() {
             subject == "key"
         );
         assert_contains(
-            &folder.atropos("sweep a.toml --seeds 0..1").with(0).out,
+            &folder
+                .atropos("sweep a.toml --seeds 0..1 --verbose")
+                .with(0)
+                .out,
             closing,
         );
     }

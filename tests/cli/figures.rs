@@ -457,7 +457,7 @@ fn figures_that_old_shards_lack_are_not_reported() {
             &path,
             convert_to_earlier_release(&folder.read(&path), "failure_kind"),
         );
-        folder.atropos("merge results").with(0).out
+        folder.atropos("merge results --verbose").with(0).out
     };
 
     let out = merge_with_old_shard(0);

@@ -406,3 +406,40 @@ fn example_of_a_poll_shows_its_key() {
         r#"poll [["poll",{…,"z":[["#,
     );
 }
+
+/// An earlier read shows that replicas lag by 100 ns.
+#[test]
+fn last_read_within_the_usual_lag_proves_no_loss() {
+    let folder = Folder::new("lagging-last-read");
+
+    for (model, write, old, new) in [
+        ("register", "write", "1", "2"),
+        ("set", "add", "[1]", "[1,2]"),
+    ] {
+        for (lag, code) in [(200, 3), (201, 1)] {
+            let operations = [
+                (0, write, "1"),
+                (100, write, "2"),
+                (200, "read", old),
+                (300, "read", new),
+                (400, write, "3"),
+                (400 + lag, "read", new),
+            ];
+
+            let mut text = String::new();
+            for (time, f, value) in operations {
+                let input = if f == "read" { "null" } else { value };
+                for (kind, value) in [("invoke", input), ("ok", value)] {
+                    text += &format!(
+                        r#"{{"process":0,"type":"{kind}","f":"{f}","value":{value},"time":{time}}}"#
+                    );
+                    text.push('\n');
+                }
+            }
+
+            folder.write("history.jsonl", text);
+            let command = format!("check history.jsonl --model {model} --durability");
+            folder.atropos(&command).with(code);
+        }
+    }
+}

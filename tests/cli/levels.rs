@@ -136,7 +136,7 @@ fn summary_line_agrees_with_the_verdict() {
     ] {
         let checked = folder.atropos(&format!("check {arguments}")).with(code);
         assert!(
-            checked.out.contains(&format!("\n\n{line}\n\nverdict  ")),
+            checked.out.starts_with(&format!("{line}\n\n")),
             "{line} {}",
             checked.out
         );

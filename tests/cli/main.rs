@@ -3,6 +3,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod answer_first;
 mod broken;
 mod cases;
 mod compare;
@@ -22,10 +23,12 @@ mod history_files;
 mod history_forms;
 mod history_limits;
 mod latency_parts;
+mod latency_tables;
 mod levels;
 mod limits;
 mod list;
 mod measures;
+mod other_protocols;
 mod profiles;
 mod programs;
 mod recounts;

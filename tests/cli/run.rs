@@ -50,14 +50,14 @@ fn run_prints_verdict_last_and_writes_result_files() {
     let folder = Folder::new("run");
     folder.write("scenarios/raft/cut.toml", PARTITIONED);
     let run = folder
-        .atropos("run scenarios/raft/cut.toml --seed 0x2a")
+        .atropos("run scenarios/raft/cut.toml --seed 0x2a --verbose")
         .with(0);
     let closing_lines = "\nverdict  valid\nresults  results/raft/cut/0x2a\n\
         replay   atropos replay scenarios/raft/cut.toml --seed 0x2a\n";
     assert!(run.out.ends_with(closing_lines), "{}", run.out);
     assert!(
         run.out
-            .starts_with("raft/cut: raft, 3 nodes, seed 0x2a\nCut off.\n"),
+            .contains("\n\nraft/cut: raft, 3 nodes, seed 0x2a\nCut off.\n"),
         "{}",
         run.out
     );
@@ -261,7 +261,7 @@ fn sweep_output_is_independent_of_thread_count() {
         ["results/cut/sweep.csv", "results/cut/sweep.json"]
     );
 
-    let text = folder.atropos("run cut.toml --seeds 0..4").with(0);
+    let text = folder.atropos("run cut.toml --seeds 0..4 -v").with(0);
     assert_eq!(text.closing(), ["verdict", "results"], "{}", text.out);
     assert!(
         text.out.contains("4 seeds: 4 valid (100.0 %)"),
@@ -475,17 +475,18 @@ fn sweep_groups_identical_failures() {
     let failures = |text: &str| text.matches("atropos replay unmet.toml").count();
     let normal = sweep("").out;
     assert!(
-        normal.starts_with("seed 0x0  valid, not as expected  atropos replay "),
+        normal.contains("\nunexpected/valid in 60 seeds\n  seed 0x0  valid, not as expected\n"),
         "{normal}"
     );
 
-    let row: Vec<&str> = normal
+    let verbose = sweep("-v").out;
+    let row: Vec<&str> = verbose
         .lines()
         .find(|line| line.starts_with("  unexpected/valid"))
         .unwrap()
         .split_whitespace()
         .collect();
-    assert_eq!(row[row.len() - 2..], ["60", "0x0"], "{normal}");
+    assert_eq!(row[row.len() - 2..], ["60", "0x0"], "{verbose}");
 
     // The last line repeats the replay command.
     assert_eq!(failures(&normal), 2, "{normal}");
@@ -495,7 +496,7 @@ fn sweep_groups_identical_failures() {
         quiet.contains("\n60 seeds failed in this way, first 0x0\n") && quiet.lines().count() == 3,
         "{quiet}"
     );
-    assert_eq!(failures(&sweep("-v").out), 61);
+    assert_eq!(failures(&verbose), 61);
     assert_eq!(sweep("--json").out.lines().count(), 60);
 }
 
@@ -771,7 +772,7 @@ fn run_stops_at_configured_limits() {
     ] {
         let run = folder.atropos(&format!("run {arguments}")).with(3);
         assert!(
-            run.out.contains(message) && run.out.contains("\nverdict  unknown\n"),
+            run.unwrapped().contains(message) && run.out.contains("\nverdict  unknown\n"),
             "{arguments}: {}",
             run.out
         );
@@ -901,7 +902,7 @@ fn unwritable_result_files_are_reported() {
 
     let ended = folder.atropos("run unmet.toml --seeds 0..2").with(2);
     assert!(
-        ended.out.starts_with("seed 0x0  valid, not as expected"),
+        ended.out.contains("seed 0x0  valid, not as expected"),
         "{ended:?}"
     );
     assert!(ended.err.contains("results/unmet/0x0"), "{}", ended.err);

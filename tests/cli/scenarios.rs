@@ -354,7 +354,7 @@ fn sweep_fails_if_an_expected_event_never_occurs() {
     assert_eq!(code, 0, "{out}");
     assert!(
         out.contains("verdict  invalid, as expected\n")
-            && out.contains("invalid of election-safety"),
+            && out.contains("`invalid` of `election-safety` in "),
         "{out}"
     );
 

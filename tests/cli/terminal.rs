@@ -96,7 +96,7 @@ fn color_follows_the_flag_and_the_environment() {
 fn run_prints_timeline_summary_and_verdict() {
     let folder = Folder::new("glance");
     folder.write("cut.toml", CUT);
-    let run = folder.atropos("run cut.toml").with(0);
+    let run = folder.atropos("run cut.toml --verbose").with(0);
     let rows: Vec<&str> = run
         .out
         .lines()
@@ -128,14 +128,17 @@ fn run_prints_timeline_summary_and_verdict() {
         rows[4..7],
         ["", "To see the run in timeline.html, add --timeline.", ""]
     );
-    assert!(
-        rows[7].starts_with("No violation in ") && rows[7].contains(", 1 partition, "),
-        "{}",
-        rows[7]
-    );
-    assert_eq!(rows[8..10], ["", "verdict  valid"]);
+    assert_eq!(rows[7], "verdict  valid");
 
-    let sweep = folder.atropos("run cut.toml --seeds 0..3").with(0);
+    let answer = run.out.lines().next().unwrap();
+    assert!(
+        answer.starts_with("No violation in ") && answer.contains(", 1 partition, "),
+        "{answer}"
+    );
+
+    let sweep = folder
+        .atropos("run cut.toml --seeds 0..3 --verbose")
+        .with(0);
     assert!(
         sweep.out.contains(
             "\n\nNo violation in 3 seeds. Longest outage of a key: 447.435ms (2 of 2 keys); \
@@ -300,7 +303,7 @@ fn description_is_one_line_without_control_characters() {
     );
 
     for arguments in [
-        "run raft/odd --color always",
+        "run raft/odd --verbose --color always",
         "list scenarios --color always",
     ] {
         let shown = folder.atropos(arguments).with(0).out;

@@ -47,7 +47,7 @@ expect() {
     shift 2
 
     "$atropos" maelstrom test "$@" >output 2>&1 || code=$?
-    if [ "$code" -ne "$expected_code" ] || ! grep -qF -- "$text" output; then
+    if [ "$code" -ne "$expected_code" ] || ! grep -qF -- "$text" <(tr -s ' \n' ' ' <output); then
         cat output >&2
         echo "$*: expected the exit code $expected_code and \`$text\`; the code is $code" >&2
         exit 1

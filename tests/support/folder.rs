@@ -119,6 +119,11 @@ impl Drop for Folder {
     }
 }
 
+/// Puts one space between the words of `text`.
+pub fn unwrap_lines(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// The exit code and output of a finished command.
 #[derive(Debug)]
 pub struct Ended {
@@ -146,8 +151,7 @@ impl Ended {
 
     /// Stdout with one space between words, so that a test finds a sentence in wrapped lines.
     pub fn unwrapped(&self) -> String {
-        let words: Vec<&str> = self.out.split_whitespace().collect();
-        words.join(" ")
+        unwrap_lines(&self.out)
     }
 
     /// The first word of each line after the last empty line, such as `verdict`.

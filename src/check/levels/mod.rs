@@ -18,6 +18,7 @@ mod explanation;
 mod fenwick;
 mod final_counts;
 mod graph;
+mod lag;
 mod level;
 mod linearizable_writes;
 mod outage;

@@ -15,8 +15,9 @@
 //! **Assumptions.** No history distinguishes a rollback from a stale read that a write follows.
 //! Reads therefore count as current, unless the history contains a read that was certainly stale,
 //! as in the second line. In such a history, the only witnesses are compare-and-sets, and reads
-//! that began after the last write of any key began. If two primaries accept writes, the branch
-//! that clients saw last counts as the survivor.
+//! that began after the last write of any key began and that lag much more than the stale reads
+//! (`lag.rs`). If two primaries accept writes, the branch that clients saw last counts as the
+//! survivor.
 //!
 //! **Limits.** The counts are lower bounds. A rollback leaves no trace if a write is the next
 //! operation on the key. An element of a set cannot be overwritten, so the last read of a set or
@@ -29,14 +30,15 @@ use std::cmp::Reverse;
 use super::LevelViolation;
 use super::accesses::{
     EventTime, HistoryOperations, KeyAccesses, NEVER, NONE, TimedRead, Timeline, Timelines,
-    find_invocation_time,
+    find_completion_time, find_invocation_time,
 };
 use super::durability::Durability;
 use super::explanation::EXAMPLES;
 use super::fenwick::FenwickTree;
+use super::lag::{Lags, Overwrites};
 use crate::base::HashTable;
 use crate::check::{CheckInput, ModelName, Specification, Verdict};
-use crate::history::{Completion, Function, HistoryOperation, SourceMap, Value};
+use crate::history::{Completion, Event, Function, HistoryOperation, SourceMap, Value};
 
 /// Lower bounds of the losses in a history. Each list contains ascending indexes of operations.
 #[doc(hidden)]
@@ -57,13 +59,25 @@ impl ProvenLosses {
         operations: &[HistoryOperation],
         spec: &Specification,
     ) -> Result<ProvenLosses, String> {
+        ProvenLosses::with_times(operations, &[], spec)
+    }
+
+    /// The times of the `events` show whether a final read may be stale.
+    pub(crate) fn with_times(
+        operations: &[HistoryOperation],
+        events: &[Event],
+        spec: &Specification,
+    ) -> Result<ProvenLosses, String> {
         if matches!(spec.model, ModelName::Set | ModelName::Counter) {
+            let mut found = Durability::of(operations, spec)?;
+            found.excuse_lagging_read_of_set(operations, events);
+
             let Durability {
                 acknowledged,
                 lost,
                 dirty,
                 ..
-            } = Durability::of(operations, spec)?;
+            } = found;
             return Ok(ProvenLosses {
                 acknowledged,
                 lost,
@@ -75,7 +89,7 @@ impl ProvenLosses {
             all: operations,
             names: SourceMap::EMPTY,
         };
-        Ok(Proof::of_registers(operations, spec, &|_| true)?.losses)
+        Ok(Proof::of_registers(operations, events, spec, &|_| true)?.losses)
     }
 }
 
@@ -87,19 +101,21 @@ impl Durability {
         case: &CheckInput,
         spec: &Specification,
     ) -> Result<Durability, String> {
-        Durability::from_possible_losses(case, spec, &|_| true)
+        Durability::from_possible_losses(case, &[], spec, &|_| true)
     }
 
     /// `may_be_lost` is false for the index of a write that is known to survive, and of a read of
     /// its value. A read that misses such a write is only stale.
     pub(crate) fn from_possible_losses(
         case: &CheckInput,
+        events: &[Event],
         spec: &Specification,
         may_be_lost: &dyn Fn(usize) -> bool,
     ) -> Result<Durability, String> {
         let mut found = Durability::measure_durability(case, spec)?;
         if matches!(spec.model, ModelName::Set | ModelName::Counter) {
             found.excuse_stale_last_read(may_be_lost);
+            found.excuse_lagging_read_of_set(&case.operations, events);
             return Ok(found);
         }
 
@@ -111,7 +127,7 @@ impl Durability {
             losses,
             examples,
             has_stale_reads,
-        } = Proof::of_registers(operations, spec, may_be_lost)?;
+        } = Proof::of_registers(operations, events, spec, may_be_lost)?;
 
         if losses.lost == found.lost && losses.dirty_reads == found.dirty {
             return Ok(found);
@@ -129,7 +145,7 @@ impl Durability {
         let note = if found.lost.is_empty() && found.dirty.is_empty() && found.unexpected.is_empty()
         {
             found.verdict = Verdict::Unknown;
-            "a last read misses a write, but may be stale: read all keys after the last write"
+            "a last read misses a write, but may be stale: read all keys well after the last write"
         } else if has_stale_reads {
             found.verdict = Verdict::Invalid;
             "some reads are stale, so only compare-and-sets and final reads prove a loss"
@@ -142,6 +158,21 @@ impl Durability {
         Ok(found)
     }
 
+    /// The reads of a counter have no elements, so they show no lag.
+    fn excuse_lagging_read_of_set(&mut self, operations: &[HistoryOperation], events: &[Event]) {
+        let is_read = |one: &&HistoryOperation| one.f.is_read() && one.outcome == Completion::Ok;
+        let last = operations.iter().rfind(is_read).map(find_invocation_time);
+
+        if let Some(last) = last
+            && !self.lost.is_empty()
+        {
+            let lags = Lags::of_set(events, operations);
+            self.excuse_stale_last_read(&|add| {
+                !lags.may_be_stale(find_completion_time(&operations[add]), last)
+            });
+        }
+    }
+
     /// A read of a set or a counter returns many writes, so only all of them together excuse it.
     fn excuse_stale_last_read(&mut self, may_be_lost: &dyn Fn(usize) -> bool) {
         let has_only_losses =
@@ -152,7 +183,8 @@ impl Durability {
             self.dirty.clear();
             self.examples.clear();
             self.verdict = Verdict::Unknown;
-            self.note = Some("the last read is stale".to_owned());
+            self.note =
+                Some("the last read may be stale: read again well after the last write".to_owned());
         }
     }
 }
@@ -167,6 +199,7 @@ struct Proof {
 impl Proof {
     fn of_registers(
         operations: HistoryOperations<'_>,
+        events: &[Event],
         spec: &Specification,
         may_be_lost: &dyn Fn(usize) -> bool,
     ) -> Result<Proof, String> {
@@ -177,24 +210,34 @@ impl Proof {
             .map(|timeline| Register::new(timeline, operations))
             .collect();
 
-        let has_stale_reads = registers.iter().any(Register::has_stale_read);
+        let mut has_stale_reads = false;
+        let mut lags = Lags::new(events);
+        for register in &registers {
+            for read in register.list_stale_reads() {
+                has_stale_reads = true;
+                lags.add_stale_read(register.overwrites.of(read), read.invoked);
+            }
+        }
+
         let writes = operations
             .all
             .iter()
             .filter(|operation| !operation.f.is_read());
         let last_write = writes.map(find_invocation_time).max().unwrap_or(0);
 
-        let is_witness = |read: &TimedRead| {
-            !has_stale_reads
-                || read.invoked > last_write
-                || operations[read.operation].f == Function::Cas
-        };
-
         let mut proof = Proof {
             has_stale_reads,
             ..Proof::default()
         };
         for register in &registers {
+            let is_final = |read: &TimedRead| {
+                read.invoked > last_write
+                    && !lags.may_be_stale(register.overwrites.of(read), read.invoked)
+            };
+            let is_witness = |read: &TimedRead| {
+                !has_stale_reads || is_final(read) || operations[read.operation].f == Function::Cas
+            };
+
             let witnesses = register.find_witnesses(is_witness);
             proof.add_rollbacks(register.timeline, &witnesses, operations, may_be_lost);
         }
@@ -289,6 +332,7 @@ struct Register<'t> {
     last_seen: Vec<LastSeen>,
     /// The indexes of the versions, in the order of their confirmation.
     by_confirmation: Vec<usize>,
+    overwrites: Overwrites,
 }
 
 /// The latest start and the latest end among the reads of a version and of its successors by
@@ -324,11 +368,12 @@ impl<'t> Register<'t> {
             timeline,
             last_seen,
             by_confirmation,
+            overwrites: Overwrites::new(timeline),
         }
     }
 
     /// A read is certainly stale if it misses a newer version, which a later operation sees.
-    fn has_stale_read(&self) -> bool {
+    fn list_stale_reads(&self) -> Vec<&'t TimedRead> {
         let Timeline { versions, reads } = self.timeline;
         let mut times: Vec<EventTime> = self.last_seen.iter().map(|seen| seen.invoked).collect();
         times.sort_unstable();
@@ -337,6 +382,7 @@ impl<'t> Register<'t> {
         // seen.
         let mut newest = FenwickTree::new(times.len(), 0, EventTime::max);
         let mut unconfirmed = self.by_confirmation.iter().copied().peekable();
+        let mut stale = Vec::new();
         for read in reads {
             while let Some(version) =
                 unconfirmed.next_if(|&next| versions[next].confirmed < read.invoked)
@@ -347,11 +393,11 @@ impl<'t> Register<'t> {
 
             let seen_later = times.partition_point(|&time| time < read.returned);
             if newest.aggregate_suffix(seen_later) > versions[read.version as usize].confirmed {
-                return true;
+                stale.push(read);
             }
         }
 
-        false
+        stale
     }
 
     /// Returns for each version an operation that proves its rollback.

@@ -517,18 +517,12 @@ fn write_comparison_report(
     let (code, verdict) = decide_verdict(runs, changes, worse);
     session.exit_code = code;
 
-    let mut summary_line = String::new();
     if is_verbose {
-        summary_line = format!("{} compared.", pluralize(runs.count(), "run", "runs"));
-        summary_line += &summarize_losses_and_outages(comparison);
+        let count = format!("{} compared.", pluralize(runs.count(), "run", "runs"));
+        session.write_closing_sentence(&(count + &summarize_losses_and_outages(comparison)))?;
     }
 
-    session.write_verdict_and_paths(
-        &summary_line,
-        (code, &verdict),
-        results.map(|(folder, _)| folder),
-        None,
-    )
+    session.write_verdict_and_paths((code, &verdict), results.map(|(folder, _)| folder), None)
 }
 
 fn write_answer(sentence: &str, width: usize, text: &mut dyn Write) -> io::Result<()> {

@@ -210,14 +210,14 @@ impl SeriesOutput<'_> {
             )?;
         }
 
-        let mut summary_line = String::new();
         if is_verbose {
             let runs: u64 = self.points.iter().map(|(_, runs)| runs.count()).sum();
-            summary_line = format!("{} compared.", pluralize(runs, "run", "runs"));
+            session
+                .write_closing_sentence(&format!("{} compared.", pluralize(runs, "run", "runs")))?;
         }
 
         let folder = results.map(|(folder, _)| folder);
-        session.write_verdict_and_paths(&summary_line, (code, &verdict), folder, None)
+        session.write_verdict_and_paths((code, &verdict), folder, None)
     }
 
     fn write_summary(&self, session: &mut CommandContext) -> io::Result<()> {

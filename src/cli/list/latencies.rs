@@ -8,8 +8,7 @@ use serde_json::json;
 use crate::cli::scenario_file::list_shipped_tables;
 use crate::cli::{CommandContext, Result};
 use crate::reference::align_columns;
-
-const MAX_WIDTH: usize = 100;
+use crate::report::wrap::DEFAULT_WIDTH;
 
 const USAGE: &str = r#"in a scenario in any folder
   [topology]
@@ -35,7 +34,7 @@ pub(super) fn print_latency_tables(as_json: bool, session: &mut CommandContext) 
         return Ok(());
     }
 
-    let width = session.terminal_width.unwrap_or(MAX_WIDTH).min(MAX_WIDTH);
+    let width = session.text_width().min(DEFAULT_WIDTH);
     for table in tables {
         let rows = [
             vec!["content".to_owned(), table.doc.to_owned()],

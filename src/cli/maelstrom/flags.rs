@@ -23,7 +23,7 @@ const MAX_SECONDS: f64 = 100_000.0;
 #[command(after_help = "\
 Examples:
   atropos maelstrom test -w echo --bin echo.py --node-count 1 --time-limit 10
-  atropos maelstrom test -w broadcast --bin target/debug/node --rate 10 --nemesis partition --seeds 0..20
+  atropos maelstrom test -w broadcast --bin target/debug/node --nemesis partition --seeds 0..20
   atropos maelstrom test -w lin-kv --bin raft.wasm --concurrency 2n -- --flag-of-the-program
 
 Build a Go program with `GOOS=wasip1 GOARCH=wasm go build -o node.wasm`.")]

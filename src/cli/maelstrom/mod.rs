@@ -21,7 +21,7 @@ use crate::scenario::Scenario;
 use crate::sweep::run_guarded;
 use flags::TestFlags;
 
-/// Test a program in Rust, Go, Python or another language that speaks Maelstrom's protocol
+/// Test a program in any language that speaks Maelstrom's protocol
 #[derive(Debug, Args)]
 #[command(arg_required_else_help = true)]
 pub(super) struct MaelstromArguments {
@@ -60,14 +60,6 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
     scenario_file::prepare_programs(&scenario)?;
     save_scenario(&path, &text)?;
 
-    if !session.quiet {
-        let label = style_text(FAINT, "scenario  ");
-        writeln!(
-            session.choose_output_stream(),
-            "{label}{}\n",
-            path.display()
-        )?;
-    }
     print_logged_events(flags, &scenario, session)?;
 
     let run = RunArguments {
@@ -79,7 +71,13 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
         latency_parts: false,
         options: flags.options.clone(),
     };
-    run_loaded_scenario(&run, scenario, session)
+    run_loaded_scenario(&run, scenario, session)?;
+
+    if !session.quiet {
+        let label = style_text(FAINT, "scenario ");
+        writeln!(session.choose_output_stream(), "{label}{}", path.display())?;
+    }
+    Ok(())
 }
 
 /// The reader would find the same errors, but would show them in a file that the user has not seen.

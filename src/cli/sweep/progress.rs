@@ -759,7 +759,6 @@ impl<'a> ScenarioSweep<'a> {
         let is_quiet = session.quiet;
         let width = session.text_width();
         let text = session.choose_output_stream();
-        let mut closing_sentence = String::new();
 
         if is_quiet {
             text.write_all(self.missing_shards.as_bytes())?;
@@ -767,7 +766,7 @@ impl<'a> ScenarioSweep<'a> {
         } else if self.verbose {
             self.write_sweep_statistics(text)?;
             self.print_speed_and_warnings(seconds, width, text)?;
-            closing_sentence = self.format_summary_line();
+            session.write_closing_sentence(&self.format_summary_line())?;
         } else {
             self.write_answer(width, text)?;
             self.write_evidence(width, text)?;
@@ -782,12 +781,7 @@ impl<'a> ScenarioSweep<'a> {
         };
         let results = self.saved.as_ref().and_then(|saved| saved.path.as_deref());
 
-        session.write_verdict_and_paths(
-            &closing_sentence,
-            (code, &(name + &verdict)),
-            results,
-            replay.as_deref(),
-        )
+        session.write_verdict_and_paths((code, &(name + &verdict)), results, replay.as_deref())
     }
 
     fn write_answer(&self, width: usize, text: &mut dyn io::Write) -> io::Result<()> {

@@ -98,7 +98,8 @@ impl<'a> Session<'a> {
 
     fn audit_run(&mut self, contestant: &'a Contestant, seed: usize, options: &str) -> Run<'a> {
         let name = contestant.name;
-        let out = self.atropos(&format!("run a.toml#{name} --seed {seed} {options}"));
+        let command = format!("run a.toml#{name} --seed {seed} {options}");
+        let out = self.atropos(&format!("{command} --verbose"));
 
         let run = Run {
             settings: &contestant.settings,
@@ -110,6 +111,11 @@ impl<'a> Session<'a> {
         self.audit.compare_json("", &run.results, &recount);
         self.audit.place = format!("the text of {name} with seed {seed}");
         self.audit.compare_text_of_run(&out, &recount);
+
+        if seed == 0 {
+            let brief = self.atropos(&command);
+            self.audit.compare_brief_text_of_run(&brief, &recount);
+        }
         run
     }
 
@@ -117,7 +123,11 @@ impl<'a> Session<'a> {
         let by_seed: Vec<Figures> = runs.iter().map(Run::recount).collect();
         let recount = Figures::of_many_runs(&by_seed);
 
-        let out = self.atropos(&format!("sweep a.toml#first --seeds 0..{}", self.seeds));
+        let command = format!("sweep a.toml#first --seeds 0..{}", self.seeds);
+        let brief = self.atropos(&command);
+        self.audit.compare_brief_text_of_sweep(&brief, &recount);
+
+        let out = self.atropos(&format!("{command} --verbose"));
         self.audit.compare_text_of_sweep(&out, &recount);
 
         let summary = self.read_json("first/sweep.json");

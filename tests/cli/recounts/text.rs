@@ -2,6 +2,7 @@
 
 use super::audit::Audit;
 use super::figures::Figures;
+use crate::folder::unwrap_lines;
 
 /// A cell of a table in the text output.
 struct Cell<'a> {
@@ -179,6 +180,39 @@ impl Audit {
         }
     }
 
+    pub(super) fn compare_brief_text_of_run(&mut self, out: &str, recount: &Figures) {
+        let row = read_row(out, "operations  ");
+        let mut numbers = row.split(' ').filter_map(parse_number);
+        for name in [
+            "operations_ok",
+            "operations_fail",
+            "operations_info",
+            "latency_ms_p50",
+            "latency_ms_p99",
+        ] {
+            self.compare_shown(name, numbers.next(), recount);
+        }
+
+        self.compare_longest_outages(&read_row(out, "outages  "), "", recount);
+    }
+
+    pub(super) fn compare_brief_text_of_sweep(&mut self, out: &str, recount: &Figures) {
+        self.compare_cell("operations_ok_median", &read_row(out, "  a run  "), recount);
+        self.compare_longest_outages(&read_row(out, "  outages  "), "_max", recount);
+    }
+
+    /// The row omits what had no outage.
+    fn compare_longest_outages(&mut self, row: &str, suffix: &str, recount: &Figures) {
+        for subject in ["writes", "reads", "key", "client"] {
+            let name = format!("outages_{subject}_longest_ms{suffix}");
+            let (_, text) = row.split_once(&format!("{subject} ")).unwrap_or_default();
+
+            if !text.is_empty() || recount.get(&name) > Some(0.0) {
+                self.compare_cell(&name, text, recount);
+            }
+        }
+    }
+
     pub(super) fn compare_text_of_sweep(&mut self, out: &str, recount: &Figures) {
         for cell in list_cells(out) {
             // The title of a table can end with the number of its runs.
@@ -277,6 +311,13 @@ impl Audit {
         let rounding = shown.map_or(0.0, |shown| shown.rounding);
         self.compare_rounded(name, shown.map(|shown| shown.value), rounding, recount);
     }
+}
+
+/// Returns the row of a brief text with its wrapped lines, or an empty text.
+fn read_row(out: &str, label: &str) -> String {
+    let (_, rest) = out.split_once(&format!("\n{label}")).unwrap_or_default();
+    let rest = rest.replace("\n    ", " ");
+    unwrap_lines(rest.lines().next().unwrap_or_default())
 }
 
 fn translate(label: &str, names: &[(&str, &str)]) -> String {

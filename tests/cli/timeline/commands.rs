@@ -68,7 +68,10 @@ fn only_recorded_failures_get_a_late_replay() {
     folder.write("sweep.toml", format!("{scenario}{bug}"));
     folder.write("compare.toml", format!("{scenario}{contestants}"));
 
-    for command in ["sweep sweep.toml --verbose", "compare compare.toml"] {
+    for command in [
+        "sweep sweep.toml --verbose",
+        "compare compare.toml --verbose",
+    ] {
         let out = folder
             .atropos(&format!("{command} --seeds 0..2"))
             .with(1)
@@ -98,7 +101,7 @@ fn valid_run_has_a_page_only_on_request() {
     // The page of the earlier run could be out of date.
     assert!(
         folder
-            .atropos("run a.toml")
+            .atropos("run a.toml --verbose")
             .with(0)
             .out
             .contains("add --timeline")
@@ -129,8 +132,8 @@ fn invalid_run_has_a_page_except_in_a_sweep() {
     );
 
     let sentences = list_sentences(&folder.read(PAGE));
-    let text = folder.atropos("replay a.toml").with(1);
-    let json = folder.atropos("run a.toml --json").with(1);
+    let text = folder.atropos("replay a.toml --verbose").with(1);
+    let json = folder.atropos("run a.toml --json --verbose").with(1);
     assert!(sentences.len() > 4 && json.out.lines().count() == 1);
 
     for sentence in sentences {

@@ -12,7 +12,7 @@ use super::{read_columns, record};
 use crate::folder::Folder;
 
 fn explain(folder: &Folder, scenario: &str) -> String {
-    let out = folder.atropos(&format!("run {scenario}")).out;
+    let out = folder.atropos(&format!("run {scenario} --verbose")).out;
     let (_, rest) = out
         .split_once("\nexplanation\n")
         .unwrap_or_else(|| panic!("{scenario}: {out}"));
