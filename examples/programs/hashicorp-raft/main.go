@@ -1,7 +1,7 @@
 // A node for Maelstrom's workload lin-kv, built on github.com/hashicorp/raft as published.
 //
 // The log and the votes are in memory, so a node must not crash: Raft needs them after a restart.
-// Partitions and pauses keep the contract of the library. docs/reference/programs/go.md has the commands.
+// Partitions and pauses keep the contract of the library. ../README.md has the commands.
 //
 //   - network.go exchanges messages on stdin and stdout.
 //   - transport.go carries the RPCs of the library in such messages.
