@@ -145,7 +145,7 @@
 //! | `protocols` | `raft`, `paxos`, `multi-paxos`, `primary-secondary`, `abd`, `sharded` and `two-phase-commit` |
 //! | `databases` | the models `arangodb`, `aerospike`, `zookeeper` and `zookeeper-failover` |
 //! | `program` | nodes in Python, JavaScript and other languages |
-//! | `servers` | real servers, such as etcd; it includes `program` |
+//! | `servers` | real servers, such as Redis; it includes `program` |
 //! | `wasm` | nodes in WebAssembly, such as Go programs; off by default |
 //!
 //! A protocol also enables those that it is made of:

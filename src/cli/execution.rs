@@ -190,10 +190,10 @@ impl FinishedRun {
         results: Option<&Path>,
         session: &CommandContext,
     ) -> String {
-        let answer = if session.verbose || self.mismatch.is_some() {
+        let answer = if session.verbose {
             self.format_summary_line()
         } else {
-            summary_line::format_answer_of_run(&self.outcome, self.results.expected)
+            self.format_answer()
         };
 
         let mut text = session.format_answer(&answer);
@@ -279,6 +279,14 @@ impl FinishedRun {
             Some(mismatch) => format!("Not deterministic: {mismatch}."),
             None => summary_line::summarize_run(&self.outcome, self.results.expected),
         }
+    }
+
+    /// Unlike the summary line, the answer has the whole reason of a failure.
+    pub(super) fn format_answer(&self) -> String {
+        if self.mismatch.is_some() {
+            return self.format_summary_line();
+        }
+        summary_line::format_answer_of_run(&self.outcome, self.results.expected)
     }
 
     pub(super) fn format_replay_command(

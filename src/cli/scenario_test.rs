@@ -207,7 +207,7 @@ impl ScenarioTest<'_> {
     fn describe_failure(&self, run: &FinishedRun, why_not_added: Option<String>) -> String {
         let named = &self.scenario;
         let seed = run.outcome.forked_seed();
-        let reason = run.format_summary_line();
+        let reason = run.format_answer();
 
         let note = why_not_added.map_or(String::new(), |why| {
             format!("\n  not added to the regressions file: {why}")

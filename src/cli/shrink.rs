@@ -333,7 +333,7 @@ fn print_saved_result(
     report["kept_saved_result"] = true.into();
 
     let seconds = watch.elapsed_seconds();
-    print_result(args, folder, report, &note, seconds, session)
+    print_result(args, folder, report, &session.wrap(&note), seconds, session)
 }
 
 fn print_result(

@@ -276,7 +276,8 @@ fn interrupted_comparison_does_not_replace_complete_results() {
 
     let (_, text) = execute_command_in_folder(&folder, &interrupted, &interrupt, &args);
     assert!(
-        text.contains("runs.csv is complete and is kept; the finished seeds are in "),
+        text.replace('\n', " ")
+            .contains("runs.csv is complete and is kept; the finished seeds are in "),
         "{text}"
     );
     assert_eq!(["runs.csv", "compare.json"].map(read), complete);
@@ -531,8 +532,11 @@ fn kinds_of_failure_with_one_message_look_different() {
     );
 
     let (_, quiet) = execute_with_registry(&folder, &registry, "sweep --seeds 0..4 -q").unwrap();
-    assert_eq!(quiet.matches("(kind: ").count(), 1, "{quiet}");
-    assert!(quiet.contains("(kind: own-check/rare)"), "{quiet}");
+    let failures: Vec<&str> = quiet
+        .lines()
+        .filter(|line| line.starts_with("seed "))
+        .collect();
+    assert!(!failures[0].contains("(kind: ") && failures[1].contains("(kind: own-check/rare)"));
     std::fs::remove_dir_all(folder).unwrap();
 }
 

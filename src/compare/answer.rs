@@ -145,10 +145,12 @@ impl<'a> Standings<'a> {
         };
 
         let [low, high] = [lowest, highest].map(describe);
+        let [min, max] = [lowest, highest].map(|one| Column::Measure(id).format_cell(one.results));
         let text = match lowest.contrast(highest, id) {
             Some(contrast) if !contrast.is_detected() => {
                 format!("no difference detected in {subject} between {low} and {high}")
             }
+            _ if min == max => format!("{subject} is {min} for each contestant"),
             _ => format!("{subject} ranges from {low} to {high}"),
         };
 

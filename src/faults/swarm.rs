@@ -41,7 +41,7 @@ settings! {
         /// random strength between 10 % and 100 % of `strength`.
         pub strength: f64 = const { 1.0 }, KeyKind::Float { min: 0.01, max: 1.0 };
         /// Kinds of fault that swarm testing can inject, by default all kinds that the protocol
-        /// tolerates.
+        /// tolerates, except those that must be named here, such as `kill`.
         pub kinds: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::SwarmFault);
         /// Probability that a seed injects additional faults at critical moments, such as the
         /// election of a leader. By default, faults occur only at random times.

@@ -73,7 +73,24 @@ pub(super) fn format_program_figures(report: &ProgramReport, operations: Outcome
         table.add_row("stable latency in ms", cells);
     }
 
-    format!("\n{table}\n{}", format_remarks(report, operations))
+    format!(
+        "\n{table}\n{}{}",
+        format_availability(operations),
+        format_remarks(report)
+    )
+}
+
+fn format_availability(operations: OutcomeCounts) -> String {
+    // Rounding down keeps 100 % for runs without a failure.
+    let Some(hundredths) = (operations.ok * 10_000).checked_div(operations.total()) else {
+        return String::new();
+    };
+
+    let percent = hundredths as f64 / 100.0;
+    format_row(
+        "availability",
+        &format!("{percent:.2} % of the operations succeeded"),
+    )
 }
 
 /// Keeps the figures for which the challenges of Gossip Glomers set goals.
@@ -100,25 +117,18 @@ pub(super) fn format_brief_program_figures(
         ));
     }
     if !latencies.is_empty() {
-        text += &format!("stable latency in ms  {}\n", latencies.join(", "));
-    }
-
-    text + &format_remarks(report, operations)
-}
-
-fn format_remarks(report: &ProgramReport, operations: OutcomeCounts) -> String {
-    let mut text = String::new();
-    let mut row = |label: &str, value: String| text += &format_row(label, &value);
-
-    if operations.total() > 0 {
-        // Rounding down keeps 100 % for runs without a failure.
-        let hundredths = operations.ok * 10_000 / operations.total();
-        let percent = hundredths as f64 / 100.0;
-        row(
-            "availability",
-            format!("{percent:.2} % of the operations succeeded"),
+        text += &format_row(
+            "convergence",
+            &format!("stable latency in ms: {}", latencies.join(", ")),
         );
     }
+
+    text + &format_remarks(report)
+}
+
+fn format_remarks(report: &ProgramReport) -> String {
+    let mut text = String::new();
+    let mut row = |label: &str, value: String| text += &format_row(label, &value);
 
     if let Some(workload) = report
         .workload

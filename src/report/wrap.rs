@@ -8,6 +8,8 @@ pub(crate) const DEFAULT_WIDTH: usize = 100;
 const MIN_COLUMN_WIDTH: usize = 30;
 /// Nested items are indented by two spaces, so the rest of an item gets more.
 const ITEM_INDENT: usize = 4;
+/// More words are prose, such as a quoted line of a log that contains two spaces.
+const MAX_WORDS_OF_CELL: usize = 6;
 
 /// Breaks each line that is wider than `width` at spaces. Two spaces separate columns, and a line
 /// continues below its last column.
@@ -23,7 +25,8 @@ fn wrap_line(line: &str, width: usize) -> String {
 
     // A break would scatter the cells of a wide table or picture.
     let (start, rest) = line.split_at(find_last_column(line, width));
-    if rest.contains("  ") {
+    let is_cell = |text: &str| text.split(' ').count() <= MAX_WORDS_OF_CELL;
+    if rest.contains("  ") && rest.split("  ").all(is_cell) {
         return line.to_owned();
     }
 
@@ -89,11 +92,21 @@ fn split_into_words(mut text: &str, room: usize) -> Vec<&str> {
 
         let rest = text[unbroken..].trim_start_matches(|letter| letter != ' ');
         let rest = rest.trim_start_matches(' ');
-        words.push(&text[..text.len() - rest.len()]);
-        text = rest;
+        let word = shorten_to_room(&text[..text.len() - rest.len()], room);
+
+        words.push(word);
+        text = &text[word.len()..];
     }
 
     words
+}
+
+/// Quoted data can fill lines without a space. A path or a colour code must stay whole.
+fn shorten_to_room(word: &str, room: usize) -> &str {
+    match word.trim_end().char_indices().nth(room) {
+        Some((end, _)) if !word.contains(['/', '\x1b']) => &word[..end],
+        _ => word,
+    }
 }
 
 #[cfg(test)]
@@ -118,6 +131,12 @@ mod tests {
 
         let picture = "process 2  read -> 1                   |--|  <- impossible";
         assert_eq!(wrap_text(picture, 50), picture);
+    }
+
+    #[test]
+    fn long_data_is_broken_but_no_path() {
+        assert_eq!(wrap_text(&"é".repeat(81), 40).lines().count(), 3);
+        assert_eq!(wrap_text(&"a/".repeat(81), 40).lines().count(), 1);
     }
 
     #[test]

@@ -97,7 +97,7 @@ pub const LIVENESS: Section = Section {
           expires. If the run ends too early for that, it goes on without faults, outside its \
           digest, history and figures. If the scenario sets `within` or `after`, `duration` must \
           leave time for them. Without a quorum of connected nodes, `liveness` expects no \
-          responses and passes.",
+          responses and is not judged.",
     keys: LivenessSettings::KEYS,
 };
 

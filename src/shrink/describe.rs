@@ -54,7 +54,7 @@ fn describe_healing(case: &Case) -> String {
     if healing.core.is_zero() {
         format!(" All faults end at {at}.")
     } else {
-        format!(" All faults end at {at}, but a minority of the nodes may stay unavailable.")
+        format!(" All faults end at {at}, but `liveness.core` may then cut off a minority.")
     }
 }
 

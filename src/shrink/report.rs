@@ -126,7 +126,14 @@ impl ShrunkScenario {
     }
 
     pub(crate) fn summarize(&self) -> String {
-        format!("Shrunk to {}.", self.size)
+        let count = |size: RunSize| [size.faults, size.operations, size.events];
+        let mut pairs = count(self.size).into_iter().zip(count(self.original_size));
+
+        if pairs.any(|(new, old)| new < old) {
+            format!("Shrunk to {}.", self.size)
+        } else {
+            "No smaller run was found. A longer search may find one.".to_owned()
+        }
     }
 
     /// `explanation` contains sentences about the violation. The search took `seconds` of real

@@ -235,9 +235,14 @@ impl Statistics {
             let is_notable = injected.is_empty() || *name == "misses";
 
             if is_injected || (is_notable && tally.count_nonzero() > 0) {
-                let median = tally.median().unwrap_or(0);
+                let name = format_counter_name(name);
                 let share = format_share_of_runs(tally);
-                parts.push(format!("{} {median} ({share})", format_counter_name(name)));
+
+                // In swarm testing, most faults occur in under half of the runs.
+                parts.push(match tally.median() {
+                    None | Some(0) => format!("{name} ({share})"),
+                    Some(median) => format!("{name} {median} ({share})"),
+                });
             }
         }
 

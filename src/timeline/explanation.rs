@@ -100,6 +100,11 @@ impl<'a> Explanation<'a> {
             return explanation;
         };
 
+        // The message of a workload's check is the reason, with which the explanation begins.
+        if outcome.find_workload_violation().is_some() && !explanation.sentences.is_empty() {
+            explanation.claim = Some(0);
+        }
+
         let violating = recording
             .violations
             .iter()

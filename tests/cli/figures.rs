@@ -135,7 +135,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             .with(0)
     });
     let swept = folder
-        .atropos("sweep wiped.toml#wc1 --seeds 0..2 --out swept")
+        .atropos("sweep wiped.toml#wc1 --seeds 0..2 --out swept -v")
         .with(0);
 
     for shard in 0..2 {
@@ -146,9 +146,9 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
             .with(0);
     }
 
-    let merged = folder.atropos("merge shards --out merged").with(0);
+    let merged = folder.atropos("merge shards --out merged -v").with(0);
     let compared = folder
-        .atropos("compare wiped.toml --seeds 0..2 --out compared")
+        .atropos("compare wiped.toml --seeds 0..2 --out compared -v")
         .with(0);
 
     let results = runs
@@ -217,7 +217,7 @@ fn run_sweep_merge_and_compare_report_equal_figures() {
          linearizable-writes. "
     );
     assert!(
-        lost.as_u64() > Some(200) && find_closing_sentence(&runs[0].err).starts_with(&sentence),
+        lost.as_u64() > Some(200) && runs[0].err.starts_with(&sentence),
         "{}",
         runs[0].err
     );
@@ -338,17 +338,17 @@ fn comparison_shows_the_outage_of_one_shard() {
         "{out}"
     );
 
-    let run = folder.atropos("run dead.toml#rf1").out;
+    let run = folder.atropos("run dead.toml#rf1").unwrapped();
     let sentence = " An outage of writes and reads lasted to the end of the run. Longest outage \
                     of a key: at least 69.975s to the end of the run (5 of 20 keys);";
-    assert!(find_closing_sentence(&run).contains(sentence), "{run}");
+    assert!(run.contains(sentence), "{run}");
 }
 
 #[test]
 fn latencies_of_stalls_and_timeouts_are_not_ranked() {
     let folder = Folder::new("stalls");
     let out = folder
-        .atropos("compare compare/arangodb-deployments --seeds 0..5")
+        .atropos("compare compare/arangodb-deployments --seeds 0..5 -v")
         .with(0)
         .out;
     assert!(!out.contains("faster"), "{out}");

@@ -269,7 +269,7 @@ fn measures_agree_in_csv_json_summary_and_merge() {
         out[from..].split("\n\n").next().unwrap().to_owned()
     };
 
-    let one = folder.atropos("sweep late.toml --seeds 0..40 --threads 2");
+    let one = folder.atropos("sweep late.toml --seeds 0..40 -v --threads 2");
     let text = summary_of(&one.out);
     let table = sweep_table(&folder);
     let files =
@@ -328,7 +328,7 @@ fn measures_agree_in_csv_json_summary_and_merge() {
         folder.atropos(&format!("sweep late.toml --seeds 0..40 --shard {shard}/3"));
     }
 
-    let merged = folder.atropos("merge results");
+    let merged = folder.atropos("merge results -v");
     assert_eq!(summary_of(&merged.out), text);
     assert_eq!(
         ["sweep.csv", "sweep.json"].map(|name| folder.read(&format!("results/late/{name}"))),

@@ -298,9 +298,9 @@ fn replay_command_of_sweep_reproduces_failure() {
         sweep.out
     );
 
-    let failure = sweep.out.lines().next().unwrap();
+    let failure = sweep.out.split("\n\n").nth(1).unwrap();
     assert!(
-        failure.starts_with("seed 0x") && failure.contains("  election-safety: at "),
+        failure.contains("\n  seed 0x") && failure.contains("  election-safety: at "),
         "{failure}"
     );
 
@@ -311,11 +311,11 @@ fn replay_command_of_sweep_reproduces_failure() {
         .unwrap()
         .strip_prefix("replay   atropos ")
         .unwrap();
-    assert!(failure.ends_with(replay), "{failure}");
+    assert!(failure.contains(&format!("{replay}\n")), "{failure}");
 
     let again = folder.atropos(replay).with(1);
     assert!(
-        again.out.contains("\n  election-safety       invalid  at "),
+        again.out.contains("\nViolation: election-safety: at "),
         "{}",
         again.out
     );
@@ -916,7 +916,8 @@ fn closed_output_pipe_does_not_change_exit_code() {
     folder.write("stale.jsonl", STALE);
 
     let sweep = folder.atropos("run broken.toml --seeds 0..300").with(1);
-    let seed = sweep.out.split_whitespace().nth(1).unwrap();
+    let (_, failure) = sweep.out.split_once("\n  seed ").unwrap();
+    let seed = failure.split(' ').next().unwrap();
     for (arguments, code) in [
         ("run cut.toml", 0),
         ("check stale.jsonl", 1),

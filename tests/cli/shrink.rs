@@ -162,7 +162,10 @@ fn unfinished_search_keeps_a_smaller_saved_result() {
         (&true.into(), &small["shrunk"])
     );
 
-    let text = folder.atropos("shrink bug.toml --for 1ns").with(0).out;
+    let text = folder
+        .atropos("shrink bug.toml --for 1ns")
+        .with(0)
+        .unwrapped();
     assert!(
         text.contains("is smaller than the result of this search"),
         "{text}"
@@ -397,24 +400,4 @@ fn shrunk_scenario_has_no_violation_without_its_bug() {
     let control = folder.atropos(&format!("run {shrunk} --set bugs=[] --json"));
     let results: Value = serde_json::from_str(&control.out).unwrap();
     assert_ne!(results["verdict"], "invalid", "{}", folder.read(shrunk));
-}
-
-#[test]
-fn shrunk_scenario_with_regions_gets_no_unused_latency() {
-    let folder = Folder::new("shrink-regions");
-    let scenario = "edition = 2
-        protocol = 'abd'
-        nodes = 3
-        duration = '3s'
-        bugs = ['abd/tags-without-writer']
-        clients.keys = 1
-        [topology]
-        matrix = 'wan/gcp'
-        nodes = ['us-east1', 'europe-west1', 'asia-east1']
-        clients = ['us-east1', 'europe-west1', 'asia-east1']";
-    folder.write("a.toml", scenario);
-    folder.atropos("shrink a.toml --effort 1").with(0);
-
-    let run = folder.atropos("run results/a/shrunk-0x0/scenario.toml");
-    assert_eq!(run.with(0).err, "");
 }

@@ -42,7 +42,7 @@ use super::{Event, History, suggest_valid_names};
 use crate::base::keys::choices;
 
 choices! {
-    /// The format of a history file. `docs/reference/histories.md` has an example of each.
+    /// The format of a history file. `docs/reference/histories.md` describes each.
     #[derive(Hash, Default)]
     pub enum Format {
         /// Each line contains an event as JSON.

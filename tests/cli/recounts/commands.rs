@@ -124,9 +124,6 @@ impl<'a> Session<'a> {
         let recount = Figures::of_many_runs(&by_seed);
 
         let command = format!("sweep a.toml#first --seeds 0..{}", self.seeds);
-        let brief = self.atropos(&command);
-        self.audit.compare_brief_text_of_sweep(&brief, &recount);
-
         let out = self.atropos(&format!("{command} --verbose"));
         self.audit.compare_text_of_sweep(&out, &recount);
 
@@ -138,6 +135,9 @@ impl<'a> Session<'a> {
         for (row, recount) in rows.iter().zip(&by_seed) {
             self.audit.compare_row(row, recount);
         }
+
+        let brief = self.atropos(&command);
+        self.audit.compare_brief_text_of_sweep(&brief, &recount);
     }
 
     fn audit_comparison(&mut self, runs: &Runs, under_load: Option<&Runs>) {

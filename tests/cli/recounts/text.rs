@@ -203,9 +203,10 @@ impl Audit {
 
     /// The row omits what had no outage.
     fn compare_longest_outages(&mut self, row: &str, suffix: &str, recount: &Figures) {
-        for subject in ["writes", "reads", "key", "client"] {
+        for label in ["writes ", "reads ", "a key ", "a client "] {
+            let subject = label.trim_start_matches("a ").trim_end();
             let name = format!("outages_{subject}_longest_ms{suffix}");
-            let (_, text) = row.split_once(&format!("{subject} ")).unwrap_or_default();
+            let (_, text) = row.split_once(label).unwrap_or_default();
 
             if !text.is_empty() || recount.get(&name) > Some(0.0) {
                 self.compare_cell(&name, text, recount);
