@@ -189,11 +189,7 @@ fn describe_extent(
 
 pub(super) fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<String> {
     let is_bound = figures.is_set(Losses, LowerBound);
-    let dirty_reads = pluralize(
-        figures.get(Losses, DirtyReads)?,
-        "dirty read",
-        "dirty reads",
-    );
+    let dirty_reads = describe_dirty_reads(figures.get(Losses, DirtyReads)?, is_bound);
     let source = if is_bound {
         "; only the history is known"
     } else {
@@ -201,26 +197,48 @@ pub(super) fn describe_losses_and_dirty_reads(figures: &RunFigures) -> Option<St
     };
 
     Some(format!(
-        "{}, {}{source}",
-        describe_lost_writes(figures)?,
-        prefix_lower_bound(is_bound, dirty_reads)
+        "{}, {dirty_reads}{source}",
+        describe_lost_writes(figures)?
     ))
 }
 
 /// Returns a text such as "at least 3 of 90 acknowledged writes lost".
 pub(super) fn describe_lost_writes(figures: &RunFigures) -> Option<String> {
-    let lost = prefix_lower_bound(
-        figures.is_set(Losses, LowerBound),
+    Some(describe_share_of_lost_writes(
         figures.get(Losses, Lost)?,
-    );
-    Some(format!(
-        "{lost} of {} lost",
-        pluralize(
-            figures.get(Losses, Acknowledged)?,
-            "acknowledged write",
-            "acknowledged writes"
-        )
+        figures.get(Losses, Acknowledged)?,
+        figures.is_set(Losses, LowerBound),
     ))
+}
+
+pub(crate) fn describe_share_of_lost_writes(
+    lost: impl Into<u128>,
+    acknowledged: impl Into<u128>,
+    is_lower_bound: bool,
+) -> String {
+    let writes = pluralize(
+        acknowledged.into(),
+        "acknowledged write",
+        "acknowledged writes",
+    );
+
+    match lost.into() {
+        0 if is_lower_bound => format!("0 of {writes} known to be lost"),
+        lost => format!(
+            "{} of {writes} lost",
+            prefix_lower_bound(is_lower_bound, lost)
+        ),
+    }
+}
+
+pub(crate) fn describe_dirty_reads(count: impl Into<u128>, is_lower_bound: bool) -> String {
+    match count.into() {
+        0 if is_lower_bound => "0 known dirty reads".to_owned(),
+        count => prefix_lower_bound(
+            is_lower_bound,
+            pluralize(count, "dirty read", "dirty reads"),
+        ),
+    }
 }
 
 fn describe_outages(figures: &RunFigures, group: FigureGroup) -> String {
@@ -293,10 +311,11 @@ pub(super) fn describe_longest_outage(figures: &RunFigures, group: FigureGroup) 
     )
 }
 
+/// "At least 0" would say nothing.
 pub(crate) fn prefix_lower_bound(is_lower_bound: bool, value: impl Display) -> String {
-    if is_lower_bound {
-        format!("at least {value}")
-    } else {
-        value.to_string()
+    match value.to_string() {
+        text if !is_lower_bound => text,
+        text if text == "0" => "0 known".to_owned(),
+        text => format!("at least {text}"),
     }
 }

@@ -14,7 +14,7 @@ use super::wrap::wrap_text;
 use super::{LatencySummary, RunResults};
 use crate::base::group_subjects;
 use crate::base::long_text::shorten_message;
-use crate::check::Verdict;
+use crate::check::{ConsistencyPromise, Verdict};
 use crate::history::{HistoryOperation, OutcomeCounts};
 use crate::run::{CheckStatus, LIVENESS, Outcome};
 use crate::scenario::Scenario;
@@ -41,6 +41,10 @@ pub(crate) fn format_brief_summary(
     if let Some(losses) = describe_losses_and_dirty_reads(&figures) {
         text += &format_row("losses", &losses);
     }
+    if has_unexplained_loss(scenario, outcome) {
+        let hint = r#"To see the first lost write, add --set 'check.levels=["durability"]'"#;
+        text += &format_row("", hint);
+    }
     if let Some(outages) = describe_longest_outages(&figures) {
         text += &format_row("outages", &outages);
     }
@@ -65,6 +69,17 @@ pub(crate) fn format_brief_summary(
 
     text += &format_row("run", &describe_extent_of_run(results));
     wrap_text(&text, width) + &draw_timeline_of_run(scenario, outcome, operations)
+}
+
+/// A protocol with transactions has isolation levels instead of `durability`.
+fn has_unexplained_loss(scenario: &Scenario, outcome: &Outcome) -> bool {
+    let is_isolation = |promise| matches!(promise, &ConsistencyPromise::Isolation(_));
+
+    outcome.violation().is_none()
+        && outcome
+            .losses
+            .is_some_and(|losses| losses.is_exact && losses.lost > 0)
+        && !scenario.promises.iter().any(is_isolation)
 }
 
 /// Returns a text such as "1 invalid, 8 valid (among them linearizability)".

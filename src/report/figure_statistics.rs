@@ -3,8 +3,8 @@
 use serde_json::{Map, Value, json};
 
 use super::accounts::{
-    NONE_REQUESTED, describe_longest_outage, describe_partial_outage, prefix_lower_bound,
-    summarize_partial_outages,
+    NONE_REQUESTED, describe_dirty_reads, describe_longest_outage, describe_partial_outage,
+    describe_share_of_lost_writes, prefix_lower_bound, summarize_partial_outages,
 };
 use super::figures::FigureField::{self, Acknowledged, Longest, Lost};
 use super::figures::FigureGroup::{self, Losses, Outages};
@@ -289,10 +289,7 @@ impl FigureStatistics {
 
         let is_bound = self.has_lower_bound(Losses);
         let dirty_reads = self.histogram(Losses, FigureField::DirtyReads).sum;
-        let mut text = prefix_lower_bound(
-            is_bound,
-            pluralize(dirty_reads, "dirty read", "dirty reads"),
-        );
+        let mut text = describe_dirty_reads(dirty_reads, is_bound);
 
         if has_writes {
             let writes = self
@@ -487,12 +484,11 @@ impl FigureStatistics {
     }
 
     fn describe_total_losses(&self) -> String {
-        let lost = self.histogram(Losses, Lost).sum;
-        let lost = prefix_lower_bound(self.has_lower_bound(Losses), lost);
-        let acknowledged = self.histogram(Losses, Acknowledged).sum;
-        let writes = pluralize(acknowledged, "acknowledged write", "acknowledged writes");
-
-        format!("{lost} of {writes} lost")
+        describe_share_of_lost_writes(
+            self.histogram(Losses, Lost).sum,
+            self.histogram(Losses, Acknowledged).sum,
+            self.has_lower_bound(Losses),
+        )
     }
 
     pub(crate) fn describe_runs_without_reads(&self) -> Option<String> {

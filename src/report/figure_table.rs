@@ -257,7 +257,7 @@ const LOSSES: &[FigureSpec] = &[
     },
     FigureSpec {
         name: "lower_bound",
-        doc: "true if only the history is known. The text then says \"at least\" before the lost \
+        doc: "true if only the history is known. The text then says \"at least\" or \"known\" of the lost \
               writes and dirty reads",
         field: Some(FigureField::LowerBound),
         read: |run, _| Some((!run.losses?.is_exact).into()),

@@ -3,6 +3,7 @@
 #![doc(hidden)]
 
 use super::Json;
+use super::accounts::{describe_dirty_reads, prefix_lower_bound};
 use super::checked_file::{CheckedFile, FileResults, format_violation};
 use super::palette::{HEADING, style_text};
 use super::summary_line::{
@@ -639,9 +640,9 @@ fn explain_durability(found: &Durability) -> String {
     );
     if found.verdict == Verdict::Invalid {
         text += &format!(
-            "; at least {} lost, at least {}",
-            found.lost.len(),
-            pluralize(found.dirty.len(), "dirty read", "dirty reads")
+            "; {} lost, {}",
+            prefix_lower_bound(true, found.lost.len()),
+            describe_dirty_reads(found.dirty.len() as u64, true)
         );
     }
 

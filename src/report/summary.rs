@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::accounts::{format_accounts, format_further_figures};
+use super::accounts::{
+    describe_dirty_reads, describe_share_of_lost_writes, format_accounts, format_further_figures,
+};
 use super::figures::{NOT_REPORTED, OptionalFigure, RunFigures, repeats_account};
 use super::palette::{BAD, FAINT, HEADING, choose_verdict_style, escape_for_terminal, style_text};
 use super::program::format_program_figures;
@@ -381,9 +383,9 @@ fn describe_write_losses(found: &WriteLosses) -> String {
     let others = describe_other_anomalies(found);
 
     format!(
-        "at least {lost} of {} lost, dirty reads at least \
-         {dirty_reads}; {others}",
-        pluralize(acknowledged, "acknowledged write", "acknowledged writes")
+        "{}, {}; {others}",
+        describe_share_of_lost_writes(*lost, *acknowledged, true),
+        describe_dirty_reads(*dirty_reads, true)
     )
 }
 

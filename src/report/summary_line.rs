@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::accounts::{describe_lost_writes, summarize_partial_outages};
+use super::accounts::{describe_lost_writes, prefix_lower_bound, summarize_partial_outages};
 use super::figures::{FigureField, FigureGroup, RunFigures};
 use crate::base::long_text::shorten_message;
 use crate::check::{
@@ -266,15 +266,15 @@ pub fn summarize_durability(found: &Durability) -> String {
         "acknowledged write",
         "acknowledged writes",
     );
-    let lost = found.lost.len();
-    let dirty = found.dirty.len();
+    let lost = prefix_lower_bound(true, found.lost.len());
+    let dirty = prefix_lower_bound(true, found.dirty.len());
     let unwritten = found.unexpected.len();
 
     match (found.verdict, &found.note) {
         (Verdict::Valid, _) => format!("No read shows a loss among {acknowledged}."),
         (Verdict::Invalid, _) => format!(
-            "Lost: at least {lost} of {acknowledged}; dirty reads: at least {dirty}; reads of \
-             unwritten values: {unwritten}."
+            "Lost: {lost} of {acknowledged}; dirty reads: {dirty}; reads of unwritten \
+             values: {unwritten}."
         ),
         (Verdict::Unknown, Some(why)) if found.reads > 0 => format!("Inconclusive: {why}."),
         (Verdict::Unknown, _) => format!("Inconclusive: no read covers the {acknowledged}."),

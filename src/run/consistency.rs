@@ -165,13 +165,20 @@ impl<'a> HistoryChecker<'a> {
         };
         let mut found = Durability::from_possible_losses(case, events, model, &|_| true);
 
-        if found
-            .as_ref()
-            .is_ok_and(|found| found.verdict == Verdict::Invalid)
+        let is_invalid = |found: &Durability| found.verdict == Verdict::Invalid;
+        let has_lost_writes = is_exact && self.outcome.losses.is_some_and(|losses| losses.lost > 0);
+
+        if (has_lost_writes || found.as_ref().is_ok_and(is_invalid))
             && let Some(lost) = list_lost_operations(self.execution, case.operations())
         {
             let is_lost = |operation| lost.binary_search(&operation).is_ok();
             found = Durability::from_possible_losses(case, &[], model, &is_lost);
+
+            if let Ok(found) = &mut found
+                && !is_invalid(found)
+            {
+                found.examples = Vec::from_iter(Durability::describe_unread_loss(case, &lost));
+            }
             self.outcome.private_mut().lost_operations = Some(lost);
         }
 
@@ -278,9 +285,13 @@ fn summarize_durability(
 
     let proven = [found.lost.len() as u64, found.dirty.len() as u64];
     let [lost, dirty] = exact.map_or(proven, |losses| [losses.lost, losses.dirty_reads]);
-    let bound = if exact.is_some() { "" } else { "at least " };
+    let [lost, dirty] = [lost, dirty].map(|count| match count {
+        _ if exact.is_some() => count.to_string(),
+        0 => "0 known".to_owned(),
+        _ => format!("at least {count}"),
+    });
     let mut detail = format!(
-        "of {} {bound}{lost} lost; dirty reads {bound}{dirty}, reads of \
+        "of {} {lost} lost; dirty reads {dirty}, reads of \
          failed writes {}, reads without a matching write {}",
         pluralize(
             found.acknowledged,
@@ -303,7 +314,10 @@ fn summarize_durability(
     };
 
     CheckReport::invalid(FirstViolation {
-        event: example.and_then(|example| example.find_last_event(case)),
+        // A loss that no read shows has no time in the history.
+        event: example
+            .filter(|_| found.verdict == Verdict::Invalid)
+            .and_then(|example| example.find_last_event(case)),
         ..FirstViolation::new(kind, detail)
     })
 }

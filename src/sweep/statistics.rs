@@ -20,11 +20,13 @@ fn calculate_ratio(part: u64, whole: u64) -> f64 {
 }
 
 /// Rounds down, so that 100% means all runs. Without a space, no line ends before the sign.
-fn format_share_of_runs(tally: &ValueHistogram) -> String {
-    let runs = tally.count_nonzero();
-    match 100 * runs / tally.total.max(1) {
-        0 if runs > 0 => "<1%".to_owned(),
-        percent => format!("{percent}%"),
+/// Swarm testing injects about twenty kinds of fault, which `--verbose` lists.
+fn name_few_counters(counters: &[String]) -> String {
+    const MAX_NAMED: usize = 4;
+
+    match counters.len() {
+        ..=MAX_NAMED => counters.join(", "),
+        count => format!("{count} kinds"),
     }
 }
 
@@ -220,7 +222,8 @@ impl Statistics {
         let mut text = format!("median: {}", medians.join(", "));
 
         if let Some(liveness) = self.find_counter("liveness_demanded") {
-            text += &format!("; liveness checked in {}", format_share_of_runs(liveness));
+            let runs = pluralize(liveness.count_nonzero(), "run", "runs");
+            text += &format!("; liveness checked in {runs}");
         }
         text
     }
@@ -228,28 +231,37 @@ impl Statistics {
     /// Lists the counters that show an effect of the `injected` faults, and the skipped faults.
     pub(crate) fn summarize_faults(&self, injected: &[FaultCoverage]) -> String {
         let [_, _, faults] = &self.counters;
-        let mut parts = Vec::new();
+        let [mut usual, mut rare, mut absent]: [Vec<String>; 3] = Default::default();
 
         for (name, tally) in faults {
             let is_injected = injected.iter().any(|fault| fault.counter == *name);
             let is_notable = injected.is_empty() || *name == "misses";
+            let name = format_counter_name(name).to_string();
 
-            if is_injected || (is_notable && tally.count_nonzero() > 0) {
-                let name = format_counter_name(name);
-                let share = format_share_of_runs(tally);
-
-                // In swarm testing, most faults occur in under half of the runs.
-                parts.push(match tally.median() {
-                    None | Some(0) => format!("{name} ({share})"),
-                    Some(median) => format!("{name} {median} ({share})"),
-                });
+            match (tally.median().unwrap_or(0), tally.count_nonzero()) {
+                (_, 0) if is_injected => absent.push(name),
+                (_, 0) => {}
+                _ if !is_injected && !is_notable => {}
+                (0, _) => rare.push(name),
+                (median, _) => usual.push(format!("{name} {median}")),
             }
         }
+
+        let groups = [
+            ("median", usual.join(", ")),
+            ("in at most half of the runs", name_few_counters(&rare)),
+            ("in no run", name_few_counters(&absent)),
+        ];
+        let parts: Vec<String> = groups
+            .into_iter()
+            .filter(|(_, counters)| !counters.is_empty())
+            .map(|(label, counters)| format!("{label}: {counters}"))
+            .collect();
 
         if parts.is_empty() {
             return "all counters are 0".to_owned();
         }
-        format!("median (in runs): {}", parts.join(", "))
+        parts.join("; ")
     }
 
     fn create_counter_table(&self, injected: &[FaultCoverage], all_faults: bool) -> Table {

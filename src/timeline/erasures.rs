@@ -6,9 +6,9 @@
 use super::explanation::{Explanation, Subject, format_time};
 use super::operations::PlacedOperation;
 use super::recording::{Delivery, FaultPeriod, Message};
-use super::workloads::{find_lost_element, list_carriers};
+use super::workloads::{find_lost_element, is_wrong_sum, list_carriers};
 use crate::base::SimTime;
-use crate::check::workloads::{WorkloadAnomaly, WorkloadViolation};
+use crate::check::workloads::WorkloadViolation;
 use crate::history::Completion;
 
 /// The node of `lane` has known a part of the violation since `time`.
@@ -67,7 +67,7 @@ impl<'a> Explanation<'a> {
         known.extend(violation.and_then(|violation| self.find_last_receipt(violation)));
 
         // A wrong sum does not say which add it lacks.
-        if violation.is_some_and(|violation| violation.kind == WorkloadAnomaly::WrongCount.name()) {
+        if violation.is_some_and(is_wrong_sum) {
             let is_add = |one: &&PlacedOperation| one.written.is_some_and(|delta| delta != 0);
             let mut adds = all
                 .iter()

@@ -7,6 +7,7 @@ use super::debug_text::escape_control_characters;
 use super::operations::{HistoryViolation, Operations, PlacedOperation};
 use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, Step};
 use super::topic::Topic;
+use super::workloads::is_wrong_sum;
 use crate::base::long_text::{fit_debug_text, shorten_message};
 use crate::base::{NodeId, SimDuration, SimTime, SortIndirectly};
 use crate::check::ConsistencyPromise;
@@ -100,8 +101,10 @@ impl<'a> Explanation<'a> {
             return explanation;
         };
 
-        // The message of a workload's check is the reason, with which the explanation begins.
-        if outcome.find_workload_violation().is_some() && !explanation.sentences.is_empty() {
+        // The message of these checks has the reason, with which the explanation begins.
+        let has_reason =
+            outcome.find_workload_violation().is_some() || explanation.is_unread_loss();
+        if has_reason && !explanation.sentences.is_empty() {
             explanation.claim = Some(0);
         }
 
@@ -138,10 +141,12 @@ impl<'a> Explanation<'a> {
             }
         }
 
+        let mut is_lone_sum = false;
         if recording.has_servers {
             explanation.explain_hosts();
         } else if let Some(violation) = outcome.find_workload_violation() {
             explanation.follow_lost_element(violation, recording, operations);
+            is_lone_sum = is_wrong_sum(violation) && explanation.list_missed_messages().is_none();
         }
 
         let topic = match violating {
@@ -173,7 +178,10 @@ impl<'a> Explanation<'a> {
         }
 
         if outcome.program.is_some() {
-            explanation.name_erasing_fault(outcome.find_workload_violation());
+            let fault = explanation.name_erasing_fault(outcome.find_workload_violation());
+
+            // The read alone shows only where the violation surfaced.
+            explanation.is_cause_known &= !is_lone_sum || fault.is_some();
         }
 
         if is_of_calm_phase(check) {
@@ -429,7 +437,22 @@ impl<'a> Explanation<'a> {
         }
 
         self.contradicting = all;
-        self.failed_at = operations.list[last].end;
+        self.failed_at = match self.is_unread_loss() {
+            true => Some(self.recording.period.end),
+            false => operations.list[last].end,
+        };
+    }
+
+    /// True if the violation is a write that the state at the end of the run lacks.
+    fn is_unread_loss(&self) -> bool {
+        let Some(violation) = &self.operations.violation else {
+            return false;
+        };
+
+        let last = self.operations.find_by_source(violation.impossible);
+        violation.check == ConsistencyPromise::Durability.find_check_name()
+            && violation.sources.len() == 1
+            && last.is_some_and(|last| self.operations.list[last].written.is_some())
     }
 
     fn explain_operation(&mut self, index: usize, is_impossible: bool) {
@@ -454,10 +477,10 @@ impl<'a> Explanation<'a> {
             format!(" by {lane}")
         };
 
-        let note = if is_impossible {
-            " This result is impossible."
-        } else {
-            ""
+        let note = match is_impossible {
+            true if self.is_unread_loss() => " This write is lost.",
+            true => " This result is impossible.",
+            false => "",
         };
         self.add_numbered(
             format!("{name}`{label}`{actor}{period} ({origin}).{note}"),

@@ -459,6 +459,7 @@ fn find_violation_of_run(
             let mut examples = Durability::measure_durability(case, model).ok()?.examples;
             if let Some(lost) = &outcome.private().lost_operations {
                 examples.retain(|example| !is_about_surviving_write(example, lost, case));
+                examples.extend(Durability::describe_unread_loss(case, lost));
             }
             examples
         }

@@ -1,4 +1,4 @@
-//! Explains the violation of a program's workload, and follows a lost element to its node.
+//! Explains the violation of a program's workload, and follows a lost element or add to its node.
 
 use serde_json::Value as Json;
 
@@ -51,9 +51,7 @@ impl Explanation<'_> {
     ) -> Option<()> {
         let element = find_lost_element(violation)?;
 
-        let read = operations.find_by_source(operations.violation.as_ref()?.impossible)?;
-        let (_, response) = recording.find_received_message(operations.list[read].return_step?)?;
-        let node = response.from;
+        let node = find_answering_node(recording, operations)?;
         let name = recording.label_lane(node);
 
         let carriers = list_carriers(recording, node, element)?;
@@ -101,6 +99,46 @@ impl Explanation<'_> {
         Some(())
     }
 
+    /// A sum does not say which add it lacks, but the messages that the reading node has missed can.
+    pub(super) fn list_missed_messages(&mut self) -> Option<()> {
+        let recording = self.recording;
+        let node = find_answering_node(recording, self.operations)?;
+
+        let is_from_peer = |message: &Message| message.to == node && message.from < recording.nodes;
+        let is_missed = |index: &usize| {
+            let message = &recording.messages[*index];
+            is_from_peer(message) && matches!(message.delivery, Delivery::Lost { .. })
+        };
+        let missed: Vec<usize> = (0..recording.messages.len()).filter(is_missed).collect();
+        let first = *missed.first()?;
+
+        let text = format!(
+            "{} missed {} of the {} messages from other nodes, first this one:",
+            recording.label_lane(node),
+            missed.len(),
+            recording
+                .messages
+                .iter()
+                .filter(|one| is_from_peer(one))
+                .count()
+        );
+        self.add(0, text, None);
+        self.describe_carrier(&recording.messages[first], first, recording);
+
+        let origin = recording.messages[first].origin;
+        let cause = origin.and_then(|origin| recording.find_received_message(origin.created_in));
+        if let Some((index, request)) = cause.filter(|(_, cause)| cause.from >= recording.nodes) {
+            let client = recording.label_lane(request.from);
+            let text = format!(
+                "It was sent for the request {} of {client}.",
+                quote(&request.text)
+            );
+            self.add(2, text, Some(Subject::Message(index)));
+        }
+
+        Some(())
+    }
+
     fn describe_carrier(&mut self, message: &Message, index: usize, recording: &Recording) {
         let fate = match message.delivery {
             Delivery::Handled { .. } => format!("it arrived at {}", format_time(message.ended)),
@@ -116,6 +154,17 @@ impl Explanation<'_> {
         );
         self.add(1, text, Some(Subject::Message(index)));
     }
+}
+
+/// Returns the node that has given the impossible result.
+fn find_answering_node(recording: &Recording, operations: &Operations) -> Option<usize> {
+    let read = operations.find_by_source(operations.violation.as_ref()?.impossible)?;
+    let (_, response) = recording.find_received_message(operations.list[read].return_step?)?;
+    Some(response.from)
+}
+
+pub(super) fn is_wrong_sum(violation: &WorkloadViolation) -> bool {
+    violation.kind == WorkloadAnomaly::WrongCount.name()
 }
 
 pub(super) fn find_lost_element(violation: &WorkloadViolation) -> Option<i64> {

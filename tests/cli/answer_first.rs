@@ -146,3 +146,61 @@ fn narrowed_replay_keeps_its_trace_on_the_screen() {
     );
     assert!(report.lines().count() <= 10, "{text}");
 }
+
+/// A command that is executed twice undoes the writes between. Often no client reads one of them.
+const REPEATS_COMMANDS: &str = "protocol = 'raft'
+    edition = 2
+    nodes = 3
+    duration = '8s'
+    bugs = ['raft/repeats-commands']
+    network.latency = { uniform = ['1ms', '8ms'] }
+    clients = { count = 3, keys = 2, think = '30ms' }
+    faults = [{ kind = 'crash', target = 'leader', every = '2s', for = '500ms' }]";
+
+#[test]
+fn loss_that_no_read_shows_leads_to_its_write() {
+    let folder = Folder::new("unread-loss");
+    folder.write("a.toml", REPEATS_COMMANDS);
+
+    let sweep = folder.atropos("sweep a.toml --seeds 0..8").with(1);
+    let answer =
+        "Violations in 1 of 8 seeds; first at seed 0x6. Seed 0x0 lost writes without a violation.";
+    assert!(sweep.out.starts_with(answer), "{}", sweep.out);
+
+    let setting = r#"check.levels=["durability"]"#;
+    let run = folder.atropos("run a.toml --seed 0").with(0).out;
+    assert!(run.contains(&format!("add --set '{setting}'")), "{run}");
+
+    let explained = folder
+        .atropos(&format!("run a.toml --seed 0 --set {setting}"))
+        .with(1);
+    for text in [
+        "write 80 on key 1 by process 2",
+        "This write is lost.",
+        "changed key 1 from `80` to `75`",
+    ] {
+        assert!(explained.unwrapped().contains(text), "{}", explained.out);
+    }
+    assert_eq!(
+        explained
+            .unwrapped()
+            .matches("no read shows the loss")
+            .count(),
+        1
+    );
+}
+
+#[test]
+fn sweep_of_a_swarm_counts_its_rare_faults() {
+    let folder = Folder::new("brief-swarm");
+    let out = folder.atropos("sweep deep/raft --seeds 0..30").with(0).out;
+
+    let row = out
+        .lines()
+        .skip_while(|line| !line.starts_with("  faults "));
+    let row: Vec<&str> = row
+        .take_while(|line| !line.starts_with("  losses "))
+        .collect();
+    assert!((1..=2).contains(&row.len()), "{out}");
+    assert!(row.concat().ends_with(" kinds"), "{out}");
+}

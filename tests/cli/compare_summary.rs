@@ -297,6 +297,24 @@ fn outages_below_the_limit_make_the_mean_a_bound() {
 }
 
 #[test]
+fn answer_says_that_a_ratio_includes_timeouts() {
+    let folder = create_folder(
+        "protocol = 'raft'\nnodes = 3\nduration = '3s'\nclients.timeout = '50ms'\n\
+         network.latency = '1ms'\n\
+         contestant = [{ name = 'near' }, { name = 'far', network.latency = '3ms' }]",
+    );
+
+    for (loss, start) in [
+        (0.0005, "In mean latency with timeouts included, near ran "),
+        (0.0, "In mean latency, near ran "),
+    ] {
+        let command = format!("compare a.toml --seeds 0..5 --set network.loss={loss}");
+        let out = folder.atropos(&command).with(0).out;
+        assert!(out.starts_with(start), "{out}");
+    }
+}
+
+#[test]
 fn answer_is_about_outages_if_most_runs_have_one() {
     let folder = create_folder(
         "protocol = 'raft'\nnodes = 3\nduration = '3s'\nclients.timeout = '500ms'\n\

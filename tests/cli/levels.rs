@@ -130,7 +130,7 @@ fn summary_line_agrees_with_the_verdict() {
         (
             "unwritten.jsonl --durability",
             1,
-            "Lost: at least 0 of 1 acknowledged write; dirty reads: at least 0; reads of \
+            "Lost: 0 known of 1 acknowledged write; dirty reads: 0 known; reads of \
              unwritten values: 1.",
         ),
     ] {

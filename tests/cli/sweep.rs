@@ -135,7 +135,8 @@ fn valid_sweep_has_its_answer_and_the_evidence() {
         "4 seeds: 4 valid (100.0 %)".to_owned(),
         format!("operations ok {}, ", median("operations_ok")),
         format!("leader terms {}, ", median("leader_terms")),
-        format!("messages lost {} (", median("messages_lost")),
+        format!("messages lost {},", median("messages_lost")),
+        "liveness checked in 4 runs".to_owned(),
         format!("losses 0 of {acknowledged} acknowledged writes lost"),
         format!("(seed {worst_seed}), of reads "),
     ] {

@@ -82,6 +82,28 @@ impl Durability {
         };
         DurabilityCheck::check_writes(operations, spec)
     }
+
+    /// Names the first write among the `lost` operations, for a loss that only the surviving state shows.
+    pub(crate) fn describe_unread_loss(
+        case: &CheckInput,
+        lost: &[usize],
+    ) -> Option<LevelViolation> {
+        let operations = HistoryOperations {
+            all: &case.operations,
+            names: &case.origin,
+        };
+        let write = *lost
+            .iter()
+            .find(|index| !case.operations[**index].f.is_read())?;
+
+        Some(LevelViolation {
+            story: format!(
+                "{}, was acknowledged, but the surviving state lacks it; no read shows the loss",
+                operations.describe_operation(write as u32)
+            ),
+            operations: vec![write],
+        })
+    }
 }
 
 struct DurabilityCheck<'o> {

@@ -63,6 +63,50 @@ fn explanation_and_replay_reach_the_erasing_fault() {
 }
 
 #[test]
+fn replay_of_a_wrong_sum_begins_before_the_missed_message() {
+    const COUNTER: &str = r#"import json, sys
+total = 0
+for message in map(json.loads, sys.stdin):
+    body, own = message["body"], message["dest"]
+    total += body.get("delta", 0)
+    if body["type"] == "add" and sys.argv[1] == "tells":
+        peer = "n1" if own == "n0" else "n0"
+        print(json.dumps({"src": own, "dest": peer, "body": {"type": "tell", "delta": body["delta"]}}))
+    if "msg_id" in body:
+        reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+        if body["type"] == "read":
+            reply["value"] = total
+        print(json.dumps({"src": own, "dest": message["src"], "body": reply}))
+    sys.stdout.flush()
+"#;
+
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    folder.write("counter.py", COUNTER);
+    let command = "maelstrom test -w g-counter --bin counter.py --node-count 2 --time-limit 4 --rate 20 \
+         --no-check-determinism --set faults=[{kind='partition',isolate=0,at='2s',for='1s'}]";
+
+    let told = folder.atropos(&format!("{command} tells")).with(1);
+    let from = find_replay_limit(&told.out, "--from");
+    assert!(
+        from.is_some_and(|from| (1.8..3.0).contains(&from)),
+        "{}",
+        told.out
+    );
+    for text in [
+        "messages from other nodes, first this one",
+        "It was sent for the request `add ",
+    ] {
+        assert!(told.unwrapped().contains(text), "{}", told.out);
+    }
+
+    // Without a known cause, the replay shows the whole run.
+    let out = folder.atropos(&format!("{command} silent")).with(1).out;
+    assert_eq!(find_replay_limit(&out, "--from"), None, "{out}");
+}
+
+#[test]
 fn kill_before_all_writes_is_not_blamed() {
     let Some(folder) = create_folder() else {
         return;
