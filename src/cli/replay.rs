@@ -62,7 +62,8 @@ pub(super) struct ReplayArguments {
     /// Print only events of these nodes, such as n0,n2. Can be repeated
     #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = parse_node)]
     node: Vec<NodeId>,
-    /// Also print each system call of native programs and servers, as an event of the kind observe
+    /// Also print each system call of native programs and servers, as an event of the kind observe.
+    /// The calls of a server's clients go to their logs
     #[arg(long)]
     calls: bool,
     /// Copy the files of each server's host to DIR/n0/ and so on, as they are at --until or at the end

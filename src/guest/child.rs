@@ -16,7 +16,7 @@ use rustix::process::Signal;
 
 use super::kernel::KernelLink;
 use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN, Resource};
-use super::native::Greeting;
+use super::native::{Greeting, SpinWatch};
 use super::process_group::{End, Pipes, ProcessGroup};
 use super::scratch::ScratchFolder;
 use super::usage::{MemoryShare, measure_processor_time};
@@ -24,10 +24,7 @@ use super::{Guest, GuestFailure, Output, Turn};
 use crate::base::SimDuration;
 
 /// The time after which a waiting turn looks for an interrupt.
-const POLL_INTERVAL: Timespec = Timespec {
-    tv_sec: 0,
-    tv_nsec: 50_000_000,
-};
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// A process closes its stdout shortly before it has an exit code.
 const PAUSE_BEFORE_EXIT: Duration = Duration::from_millis(1);
 const MEASUREMENT_INTERVAL: Duration = Duration::from_millis(50);
@@ -68,6 +65,7 @@ pub(super) struct ChildGuest {
     has_sent_kill: bool,
     memory: MemoryShare,
     next_measurement: Instant,
+    spins: SpinWatch,
     /// Both come after `process`, so that their folder is removed after the processes have ended.
     native: Option<(Greeting, KernelLink)>,
     _scratch: Option<ScratchFolder>,
@@ -161,6 +159,7 @@ impl ChildGuest {
             has_sent_kill: false,
             memory: MemoryShare::default(),
             next_measurement: Instant::now() + MEASUREMENT_INTERVAL,
+            spins: SpinWatch::new(),
             _scratch: scratch,
         })
     }
@@ -233,7 +232,19 @@ impl ChildGuest {
                 }
                 _ => {}
             }
-            received_bytes += self.wait_for_output();
+
+            let is_sending = !self.unsent.is_empty();
+            let count = self.wait_for_output();
+            received_bytes += count;
+
+            match &self.native {
+                Some((_, kernel)) if count == 0 && !is_sending => {
+                    let processes = kernel.list_real_ids();
+                    self.spins
+                        .search_if_due(&processes, &|| deadline.is_interrupted());
+                }
+                _ => self.spins.on_output(),
+            }
         }
     }
 
@@ -329,7 +340,7 @@ impl ChildGuest {
         }
 
         // After an error, such as a signal, the caller waits again.
-        let is_silent = poll(&mut pipes, Some(&POLL_INTERVAL)) == Ok(0);
+        let is_silent = is_silent_for(&mut pipes, POLL_INTERVAL.min(self.spins.patience()));
         let has_errors = pipes.get(1).is_some_and(|pipe| !pipe.revents().is_empty());
 
         // If a signal kills the first process of a native program, the others keep stdout open.
@@ -407,9 +418,9 @@ impl Guest for ChildGuest {
                 )));
             }
 
-            let _ = poll(
+            is_silent_for(
                 &mut [PollFd::new(&self.stdout.pipe, PollFlags::IN)],
-                Some(&POLL_INTERVAL),
+                POLL_INTERVAL,
             );
             self.stdout.receive();
         }
@@ -493,6 +504,11 @@ impl Inbound {
             self.bytes.push(b'\n');
         }
     }
+}
+
+fn is_silent_for(pipes: &mut [PollFd<'_>], time: Duration) -> bool {
+    let time = Timespec::try_from(time).expect("the time is short");
+    poll(pipes, Some(&time)) == Ok(0)
 }
 
 fn describe_foreign_kill() -> GuestFailure {

@@ -10,8 +10,8 @@ use std::rc::Rc;
 
 use super::host_files::{copy_files, empty_shared_memory, read_log_files, write_system_files};
 use super::kernel::{
-    Devices, Disk, DiskEvent, DiskRules, Kernel, KernelLink, ProgramIndex, Segment, SocketEvent,
-    Sockets, SyncOutcome, find_ip_address,
+    DeadPort, Devices, Disk, DiskEvent, DiskRules, Kernel, KernelLink, ProgramIndex, Segment,
+    SocketEvent, Sockets, SyncOutcome, find_ip_address,
 };
 use super::servers::{CommandLine, HostSettings};
 use super::{Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig, Turn};
@@ -61,6 +61,8 @@ pub(crate) enum HostEvent {
     Disk(DiskEvent),
     /// With the address and the port.
     Listens(String),
+    /// The process that has listened for clients on this port has ended, and its program goes on.
+    Abandons(u16),
     /// Another host has reached the program.
     Serves(ProgramIndex),
     /// A step of a connection.
@@ -175,6 +177,10 @@ impl Host {
 
     pub(crate) fn is_listening(&self, index: ProgramIndex) -> bool {
         self.kernel.borrow().is_listening(index)
+    }
+
+    pub(crate) fn find_dead_port(&self) -> Option<DeadPort> {
+        self.access(|devices| devices.sockets.find_dead_port())
     }
 
     pub(crate) fn write_line(&mut self, index: ProgramIndex, line: String) {
@@ -363,6 +369,7 @@ impl Host {
                 .into_iter()
                 .map(|line| HostEvent::Output(index, line)),
         );
+        self.kernel.borrow_mut().close_discarded_sockets();
         self.collect_events_of_kernel();
 
         if let Err(failure) = result {
@@ -395,6 +402,7 @@ impl Host {
         self.events
             .extend(devices.sockets.events.drain(..).map(|event| match event {
                 SocketEvent::Listens(address) => HostEvent::Listens(address),
+                SocketEvent::Abandons(port) => HostEvent::Abandons(port),
                 SocketEvent::Note(text) => HostEvent::Note(text),
             }));
         self.events

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use super::kernel::{Kernel, find_ip_address};
+use super::kernel::{Kernel, copy_with_holes, find_ip_address};
 use super::scratch::remove_folder;
 use super::wire::{MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER, USER};
 use crate::base::{Address, ClientId, NodeId};
@@ -35,6 +35,10 @@ pub(super) fn write_system_files(
     let files = [
         ("hosts", format!("127.0.0.1 localhost\n{hosts}")),
         ("hostname", format!("{own}\n")),
+        (
+            "machine-id",
+            format!("{:032x}\n", find_ip_address(own).to_bits()),
+        ),
         (
             "nsswitch.conf",
             "passwd: files\ngroup: files\nhosts: files\n".to_owned(),
@@ -93,7 +97,7 @@ pub(super) fn copy_files(files: &[(PathBuf, PathBuf)], folder: &Path) -> io::Res
     for (name, path) in files {
         let target = folder.join(name);
         fs::create_dir_all(target.parent().unwrap_or(folder))?;
-        fs::copy(path, target)?;
+        copy_with_holes(path, &target)?;
     }
     Ok(())
 }

@@ -157,8 +157,8 @@ impl fmt::Display for GuestFailure {
             GuestFailure::TimedOut(limit) => write!(
                 f,
                 "did not wait for input or for a timer within {limit} of real time. If it computes \
-                 for long or the machine is busy, raise `turn_timeout`. If it spins, let the loop \
-                 yield or sleep. Otherwise the loop is endless"
+                 for long or the machine is busy, raise `turn_timeout`. If it spins and counts, let \
+                 the loop yield or sleep. Otherwise the loop is endless"
             ),
             GuestFailure::Exhausted(Resource::Memory(bytes)) => write!(
                 f,
@@ -168,7 +168,7 @@ impl fmt::Display for GuestFailure {
             GuestFailure::Exhausted(Resource::ProcessorTime(limit)) => write!(
                 f,
                 "has computed for {limit} without waiting: raise `servers.turn_timeout`. If no \
-                 limit suffices, a loop spins or is endless"
+                 limit suffices, a loop is endless, or spins and counts"
             ),
             GuestFailure::Flood => write!(
                 f,

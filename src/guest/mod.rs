@@ -13,7 +13,7 @@
 //! * `wasm` runs a WebAssembly module.
 //!
 //! Below layer 9, only this folder uses files, processes and the real time. The real time only ends
-//! a turn that never ends by itself, which is never a violation.
+//! a turn that never ends by itself, which is never a violation, and starts the search for a loop.
 
 #[cfg(unix)]
 mod child;

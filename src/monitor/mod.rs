@@ -67,6 +67,9 @@ use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, SimTime};
 use crate::process::OpenWork;
 
+/// The name of the check that fails if a program or a server ends unasked.
+pub(crate) const PROGRAM_CHECK: &str = "program";
+
 /// Checks the observations that nodes report with `ctx.observe`.
 ///
 /// ```

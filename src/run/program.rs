@@ -4,7 +4,7 @@ use super::caveats::CaveatKind;
 use super::consistency::{expect_valid_history, find_search_steps, search_within_limits};
 use super::{Cause, CheckResult, LIMITS, LossAccount, Outcome, Watcher};
 use crate::base::keys::CheckSpec;
-use crate::base::{ClientId, NodeId, Probability, SimDuration, pluralize};
+use crate::base::{ClientId, NodeId, Probability, SimDuration, SimTime, pluralize};
 use crate::check::workloads::{
     STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadChecker, WorkloadReport, WorkloadViolation,
 };
@@ -13,7 +13,8 @@ use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
 use crate::scenario::Scenario;
 use crate::workload::{
-    ClientAccount, HeldOutput, MaelstromConfig, MessageCounts, OperationClass, ServerAccount,
+    ClientAccount, DeadServer, HeldOutput, MaelstromConfig, MessageCounts, OperationClass,
+    ServerAccount,
 };
 
 const WORKLOAD: CheckSpec = CheckSpec {
@@ -23,7 +24,7 @@ const WORKLOAD: CheckSpec = CheckSpec {
 const REQUESTS: CheckSpec = CheckSpec {
     name: "requests",
     doc: "Each type of request gets a correct response at least once, and each response has a \
-          result that can be checked.",
+          result that can be checked. No real server refuses its clients until the end.",
 };
 const AVAILABILITY: CheckSpec = CheckSpec {
     name: "availability",
@@ -390,7 +391,40 @@ impl ProgramReport {
             .then(|| "no client has sent a write: raise `duration` or `clients.count`".to_owned())
     }
 
+    /// Without the end of a process, the server may only be slow, or wait for its peers.
+    fn report_dead_server(&self) -> Option<CheckReport> {
+        let dead = &self.servers.as_ref()?.dead_servers;
+        let &DeadServer {
+            node,
+            port,
+            first_refusal,
+            unasked_end,
+        } = dead.iter().min_by_key(|one| one.unasked_end.is_none())?;
+
+        let format = |time: SimTime| time.since(SimTime::ZERO);
+        let refusals = format!(
+            "{node} has refused clients on the port {port} from {} to the end: see {node}.log",
+            format(first_refusal)
+        );
+
+        Some(match unasked_end {
+            Some(end) => CheckReport::invalid(FirstViolation::new(
+                "server-ended",
+                format!(
+                    "a server has ended unasked at {}, so {refusals}",
+                    format(end)
+                ),
+            )),
+            None => {
+                CheckReport::unknown(format!("{refusals}. If it starts slowly, raise `duration`"))
+            }
+        })
+    }
+
     fn check_requests(&self, scenario: &Scenario) -> CheckReport {
+        if let Some(report) = self.report_dead_server() {
+            return report;
+        }
         if let Some(detail) = self.explain_missing_requests(scenario) {
             return CheckReport::unknown(detail);
         }

@@ -411,8 +411,13 @@ impl<'p> Decoder<'p> {
             .zip(tables.into_iter().flatten())
         {
             if fault.when.first.is_some_and(|first| first > healing.at) {
+                let until = scenario.clients.until.map(|until| SimTime::ZERO + until);
+                let key = match until == Some(healing.at) {
+                    true => "clients.until",
+                    false => "liveness.after",
+                };
                 let reason = format!(
-                    "all faults end at {} (`liveness.after`)",
+                    "all faults end at {} (`{key}`)",
                     healing.at.since(SimTime::ZERO)
                 );
                 warnings.add(table.span(), "this fault", &reason);

@@ -13,7 +13,8 @@ use crate::base::{NodeId, SimDuration, SimTime, SortIndirectly};
 use crate::check::ConsistencyPromise;
 use crate::history::{Completion, Value};
 use crate::monitor::{
-    CONVERGENCE, DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS, ObservationMeaning, Role,
+    CONVERGENCE, DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS, ObservationMeaning, PROGRAM_CHECK,
+    Role,
 };
 use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 
@@ -143,7 +144,7 @@ impl<'a> Explanation<'a> {
 
         let mut is_lone_sum = false;
         if recording.has_servers {
-            explanation.explain_hosts();
+            explanation.explain_hosts(check.name == PROGRAM_CHECK);
         } else if let Some(violation) = outcome.find_workload_violation() {
             explanation.follow_lost_element(violation, recording, operations);
             is_lone_sum = is_wrong_sum(violation) && explanation.list_missed_messages().is_none();

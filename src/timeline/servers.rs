@@ -71,7 +71,7 @@ impl Explanation<'_> {
     }
 
     /// Says what has happened to the files, and to the host that answered the first operation.
-    pub(super) fn explain_hosts(&mut self) {
+    pub(super) fn explain_hosts(&mut self, is_end_of_server: bool) {
         let recording = self.recording;
         let first = self.listed_operations.first();
         let first = first.map(|index| &self.operations.list[*index]);
@@ -85,7 +85,14 @@ impl Explanation<'_> {
                 && (since..=until).contains(&recording.find_time(observation))
         };
         let damage: Vec<_> = recording.observations.iter().filter(is_damage).collect();
-        self.list_observations("Damage to files:", &damage, MAX_LOSSES);
+
+        // The message about a server that has ended already quotes the damage.
+        if is_end_of_server {
+            let steps = damage.iter().map(|damage| damage.origin.released_in);
+            self.steps.extend(steps);
+        } else {
+            self.list_observations("Damage to files:", &damage, MAX_LOSSES);
+        }
 
         if let Some((_, answer)) = first.and_then(|operation| recording.find_answer(operation)) {
             self.list_new_log_lines(answer.from, answer.sent, until);

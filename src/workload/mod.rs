@@ -21,8 +21,8 @@ pub use config::{Ask, CalmWorkload, Mix, SECTION, WorkloadConfig};
 pub(crate) use config::{NodeChoice, ProbeSettings};
 pub use generator::Generator;
 pub(crate) use maelstrom::{
-    ClientAccount, HeldOutput, MaelstromConfig, MaelstromWorkload, MessageCounts, NeighbourLayout,
-    OmittedResponses, OperationClass, RequestCounts, ServerAccount,
+    ClientAccount, DeadServer, HeldOutput, MaelstromConfig, MaelstromWorkload, MessageCounts,
+    NeighbourLayout, OmittedResponses, OperationClass, RequestCounts, ServerAccount,
 };
 pub use service::{Answer, ClientRequest, DirectService, Operation, Registers, Reply, Service};
 pub use transactions::{

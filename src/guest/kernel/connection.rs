@@ -130,6 +130,15 @@ impl Connection {
         }
     }
 
+    pub(super) fn round_trip(&self) -> SimDuration {
+        self.round_trip
+    }
+
+    /// Counts the timeouts since the last acknowledgement.
+    pub(super) fn retries(&self) -> u32 {
+        self.retries
+    }
+
     /// True if the peer has not acknowledged everything.
     pub(super) fn awaits_peer(&self) -> bool {
         self.phase != Phase::Open || self.output.acknowledged < self.output.find_end()

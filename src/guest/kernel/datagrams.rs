@@ -127,6 +127,7 @@ impl DatagramSockets {
             events: met.fold(0, |all, (events, _)| all | events),
             edges: [socket.edges, 0],
             timeouts: socket.options.timeouts(),
+            has_low_water: false,
             has_spare_room: false,
         })
     }
@@ -173,7 +174,7 @@ impl DatagramSockets {
             SocketRequest::GetOption { level, name } => {
                 reply.bytes = match (level, name) {
                     options::ERROR => options::encode_error(socket.error.take()),
-                    other => socket.options.get(other),
+                    other => socket.options.get(other)?,
                 };
             }
             SocketRequest::CountBytes {} => {

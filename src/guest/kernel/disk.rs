@@ -137,7 +137,13 @@ impl Disk {
                 let free = capacity.min(self.count_free_blocks() * PAGE_BYTES);
                 reply.values = [capacity + self.roots.len() as u64 * PAGE_BYTES, free];
             }
-            FileRequest::Describe { .. } => {}
+            FileRequest::Describe { file, .. } => {
+                // The model does not see which holes a mapping fills.
+                let id = self
+                    .find(file, folder)
+                    .filter(|id| !self.mappings.contains(*id));
+                reply.values[0] = id.map_or(0, |id| self.files.files[&id].count_holes());
+            }
         }
 
         Ok(reply)

@@ -495,6 +495,17 @@ impl FileSystem {
 }
 
 impl File {
+    /// Counts the pages within the size that have no block.
+    pub(super) fn count_holes(&self) -> u64 {
+        match self.links {
+            0 => 0,
+            _ => self
+                .size
+                .div_ceil(PAGE_BYTES)
+                .saturating_sub(self.blocks.count()),
+        }
+    }
+
     pub(super) fn new(mode: u32) -> Self {
         File {
             mode,

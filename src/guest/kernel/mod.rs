@@ -24,10 +24,12 @@ mod options;
 mod processes;
 mod real_files;
 mod segment;
+mod services;
 mod socket;
 mod socket_table;
 mod sockets;
 mod syncs;
+mod tcp_information;
 #[cfg(test)]
 mod tests;
 
@@ -43,7 +45,9 @@ pub(crate) use file_system::{DiskRules, FileSystemKind};
 use folder::OwnFolder;
 pub(super) use folder::{DATA, TEMPORARY};
 use processes::Processes;
+pub(super) use real_files::copy_with_holes;
 pub(crate) use segment::{Segment, find_host, find_ip_address};
+pub(crate) use services::DeadPort;
 pub(super) use sockets::{SocketEvent, Sockets};
 pub(crate) use syncs::SyncOutcome;
 
@@ -65,8 +69,7 @@ pub(super) struct Kernel {
     pub(super) devices: Option<Devices>,
     /// The sockets of each process, in the state that it knows.
     holders: BTreeMap<Caller, BTreeMap<SocketId, SocketState>>,
-    /// The sockets on their way through a Unix socket, each with its sender.
-    passed: Vec<(SocketId, ProgramIndex)>,
+    passed: Vec<PassedSocket>,
     processes: Processes,
     /// The programs that need a turn to learn of a change.
     uninformed: BTreeSet<ProgramIndex>,
@@ -76,6 +79,14 @@ pub(super) struct Kernel {
     pub(super) max_memory_bytes: u64,
     /// The commands that have started, and the denied calls after which a program has continued.
     pub(super) precedents: BTreeSet<String>,
+}
+
+/// A socket on its way through a Unix socket.
+struct PassedSocket {
+    id: SocketId,
+    /// That of the real socket that stands for it.
+    inode: u64,
+    sender: ProgramIndex,
 }
 
 pub(super) struct Devices {
@@ -202,10 +213,7 @@ impl Kernel {
 
         self.processes.end_program(program);
 
-        let passed = self.passed.extract_if(.., |(_, sender)| *sender == program);
-        for socket in BTreeSet::from_iter(passed.map(|(socket, _)| socket)) {
-            self.close_if_unused(socket);
-        }
+        self.forget_passed_sockets(|passed| passed.sender == program);
 
         let processes = self.holders.keys().filter(|(own, _)| *own == program);
         for process in Vec::from_iter(processes.copied()) {
@@ -214,6 +222,24 @@ impl Kernel {
 
         if let Some(devices) = &mut self.devices {
             devices.disk.end_processes(|(own, _)| own == program);
+        }
+    }
+
+    /// Linux discards the descriptors of a message that is read without room for them, or never read.
+    /// Only the real kernel sees that.
+    pub(super) fn close_discarded_sockets(&mut self) {
+        if !self.passed.is_empty()
+            && let Some(open) = real_files::list_unix_sockets()
+        {
+            self.forget_passed_sockets(|passed| !open.contains(&passed.inode));
+        }
+    }
+
+    fn forget_passed_sockets(&mut self, is_gone: impl Fn(&PassedSocket) -> bool) {
+        let gone = self.passed.extract_if(.., |passed| is_gone(passed));
+
+        for socket in BTreeSet::from_iter(gone.map(|passed| passed.id)) {
+            self.close_if_unused(socket);
         }
     }
 
@@ -242,8 +268,11 @@ impl Kernel {
         let mut reply = Reply::default();
 
         let Some(devices) = &mut self.devices else {
-            if let Request::File { request } = request {
-                reply = self.folder.execute(&request);
+            match request {
+                Request::File { request } => reply = self.folder.execute(&request),
+                Request::Introduce { process } => self.processes.introduce(program, process),
+                Request::EndProcess { real_id, .. } => self.processes.end(real_id),
+                _ => {}
             }
             return Ok(reply);
         };
@@ -267,17 +296,18 @@ impl Kernel {
             }
             Request::FindSocket { inode, was_passed } => {
                 let socket = devices.sockets.find(inode)?;
-                let place = self.passed.iter().position(|(other, _)| *other == socket);
+                let place = self.passed.iter().position(|passed| passed.id == socket);
 
                 if let Some(place) = place.filter(|_| was_passed) {
                     self.passed.remove(place);
                 }
                 new_socket = Some(socket);
             }
-            Request::PassSockets { sockets } => {
-                self.passed
-                    .extend(sockets.into_iter().map(|socket| (socket, program)));
-            }
+            Request::PassSocket { socket, inode } => self.passed.push(PassedSocket {
+                id: socket,
+                inode,
+                sender: program,
+            }),
             Request::KeepSockets { sockets } => self.keep_sockets(caller, &sockets),
             Request::Fork { child } => {
                 let sockets = self.holders.get(&caller).cloned().unwrap_or_default();
@@ -303,8 +333,13 @@ impl Kernel {
             }
             Request::EndProcess { process, real_id } => {
                 devices.disk.end_processes(|one| one == (program, process));
+                let ports = devices.sockets.list_listening_ports();
+
                 self.processes.end(real_id);
                 self.keep_sockets((program, process), &[]);
+                if let Some(devices) = &mut self.devices {
+                    devices.sockets.note_end_of_process(&ports);
+                }
             }
             Request::CheckExecutable { path } => {
                 reply.bytes = explain_escape(real_files::convert_name(&path))
@@ -368,7 +403,7 @@ impl Kernel {
     /// A socket closes when no process holds it any longer, and no message carries it.
     fn close_if_unused(&mut self, socket: SocketId) {
         let is_used = self.holders.values().any(|held| held.contains_key(&socket))
-            || self.passed.iter().any(|(other, _)| *other == socket);
+            || self.passed.iter().any(|passed| passed.id == socket);
 
         if !is_used && let Some(devices) = &mut self.devices {
             devices.sockets.close(socket, self.steady);

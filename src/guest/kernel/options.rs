@@ -8,6 +8,7 @@ use crate::guest::wire::{Errno, Protocol};
 /// A level and a name.
 pub(super) type OptionName = (u32, u32);
 
+const TIME_TO_LIVE: OptionName = (0, 2);
 pub(super) const REUSE_ADDRESS: OptionName = (1, 2);
 pub(super) const TYPE: OptionName = (1, 3);
 pub(super) const ERROR: OptionName = (1, 4);
@@ -16,19 +17,25 @@ pub(super) const RECEIVE_BUFFER: OptionName = (1, 8);
 pub(super) const KEEPALIVE: OptionName = (1, 9);
 const LINGER: OptionName = (1, 13);
 pub(super) const REUSE_PORT: OptionName = (1, 15);
+const LOW_WATER: OptionName = (1, 18);
 const TIMEOUTS: [OptionName; 2] = [(1, 20), (1, 21)];
 pub(super) const IS_LISTENING: OptionName = (1, 30);
+const MARK: OptionName = (1, 36);
 const PROTOCOL: OptionName = (1, 38);
 const DOMAIN: OptionName = (1, 39);
 const NO_DELAY: OptionName = (6, 1);
-const MAX_SEGMENT: OptionName = (6, 2);
+pub(super) const MAX_SEGMENT: OptionName = (6, 2);
 pub(super) const KEEPALIVE_IDLE: OptionName = (6, 4);
 pub(super) const KEEPALIVE_INTERVAL: OptionName = (6, 5);
 pub(super) const KEEPALIVE_PROBES: OptionName = (6, 6);
 pub(super) const SYN_RETRIES: OptionName = (6, 7);
+pub(super) const INFORMATION: OptionName = (6, 11);
 pub(super) const USER_TIMEOUT: OptionName = (6, 18);
 const IPV6: u32 = 41;
 pub(super) const ONLY_IPV6: OptionName = (IPV6, 26);
+
+/// No level has so many options for a user without privileges.
+const MAX_NAME: u32 = 128;
 
 /// Linux doubles a requested size, and keeps it between a minimum and twice `net.core.wmem_max`.
 const BUFFER_SIZES: [i32; 2] = [4_608, 425_984];
@@ -40,6 +47,7 @@ pub(super) struct Options {
     // Each turn needs these of every socket, so `set` decodes them.
     keepalive: Option<Keepalive>,
     timeouts: [u64; 2],
+    low_water: usize,
     is_ipv6: bool,
 }
 
@@ -87,6 +95,10 @@ impl Options {
                 .saturating_mul(2)
                 .clamp(BUFFER_SIZES[0], BUFFER_SIZES[1]),
             REUSE_ADDRESS | REUSE_PORT | KEEPALIVE | NO_DELAY => i32::from(number != 0),
+            LOW_WATER => {
+                let capacity = self.number(RECEIVE_BUFFER) as u32 / 2;
+                number.cast_unsigned().clamp(1, capacity).cast_signed()
+            }
             _ => number,
         };
 
@@ -95,15 +107,20 @@ impl Options {
 
         self.keepalive = self.decode_keepalive();
         self.timeouts = self.decode_timeouts();
+        self.low_water = self.number(LOW_WATER).min(self.number(RECEIVE_BUFFER) / 2) as usize;
         Ok(())
     }
 
-    pub(super) fn get(&self, name: OptionName) -> Vec<u8> {
-        self.values.get(&name).cloned().unwrap_or_else(|| {
+    pub(super) fn get(&self, name: OptionName) -> Result<Vec<u8>, Errno> {
+        if name.1 >= MAX_NAME {
+            return Err(Errno::NOPROTOOPT);
+        }
+
+        Ok(self.values.get(&name).cloned().unwrap_or_else(|| {
             let mut value = find_default(name).to_le_bytes().to_vec();
             value.resize(count_bytes(name), 0);
             value
-        })
+        }))
     }
 
     pub(super) fn number(&self, name: OptionName) -> u64 {
@@ -127,6 +144,11 @@ impl Options {
     /// Those of reads and writes, in nanoseconds.
     pub(super) fn timeouts(&self) -> [u64; 2] {
         self.timeouts
+    }
+
+    /// The number of bytes at which a socket becomes readable.
+    pub(super) fn low_water(&self) -> usize {
+        self.low_water.max(1)
     }
 
     fn decode_keepalive(&self) -> Option<Keepalive> {
@@ -160,6 +182,9 @@ fn check_value(name: OptionName, value: &[u8]) -> Result<(), Errno> {
     }
 
     let (field, range, error) = match name {
+        (_, MAX_NAME..) => return Err(Errno::NOPROTOOPT),
+        MARK => return Err(Errno::PERM),
+        TIME_TO_LIVE => (value, -1..=255, Errno::INVAL),
         KEEPALIVE_IDLE | KEEPALIVE_INTERVAL => (value, 1..=32_767, Errno::INVAL),
         KEEPALIVE_PROBES | SYN_RETRIES => (value, 1..=127, Errno::INVAL),
         USER_TIMEOUT => (value, 0..=i32::MAX, Errno::INVAL),
@@ -177,7 +202,8 @@ fn check_value(name: OptionName, value: &[u8]) -> Result<(), Errno> {
 /// Linux begins with smaller buffers, and grows them under load to 4 and 6 MiB.
 fn find_default(name: OptionName) -> i32 {
     match name {
-        TYPE => 1,
+        TYPE | LOW_WATER => 1,
+        TIME_TO_LIVE => 64,
         PROTOCOL => 6,
         DOMAIN => 2,
         SEND_BUFFER => 1 << 20,

@@ -2,6 +2,7 @@
 //!
 //! No native program starts on another system than Linux, so the functions only have to compile there.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -43,6 +44,37 @@ pub(super) fn write_content(path: &Path, content: &Content) -> io::Result<()> {
         write_at(&mut file, offset, page)?;
     }
     file.set_len(content.size)
+}
+
+pub(in crate::guest) fn copy_with_holes(from: &Path, to: &Path) -> io::Result<()> {
+    write_content(to, &read_content(File::open(from)?)?)?;
+    fs::set_permissions(to, fs::metadata(from)?.permissions())
+}
+
+/// Returns the inodes of the real Unix sockets (`man 5 proc_pid_net`).
+pub(super) fn list_unix_sockets() -> Option<BTreeSet<u64>> {
+    const COLUMN_OF_INODE: usize = 6;
+    /// A listing can skip a socket if other programs close theirs meanwhile.
+    const LISTINGS: usize = 3;
+
+    let mut inodes = BTreeSet::new();
+    for _ in 0..LISTINGS {
+        let bytes = fs::read("/proc/net/unix").ok()?;
+        let read_inode = |line: &str| {
+            line.split_whitespace()
+                .nth(COLUMN_OF_INODE)?
+                .parse::<u64>()
+                .ok()
+        };
+        inodes.extend(
+            String::from_utf8_lossy(&bytes)
+                .lines()
+                .filter_map(read_inode),
+        );
+    }
+
+    // A sandbox can offer an empty table.
+    (!inodes.is_empty()).then_some(inodes)
 }
 
 pub(super) fn write_at(file: &mut File, offset: u64, bytes: &[u8]) -> io::Result<()> {

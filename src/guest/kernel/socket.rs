@@ -85,7 +85,7 @@ impl Socket {
         let phase = self.phase();
         let has_bytes = self
             .connection()
-            .is_some_and(|one| !one.input.bytes.is_empty());
+            .is_some_and(|one| one.input.bytes.len() >= self.options.low_water());
         let conditions = [
             (
                 HANGUP,

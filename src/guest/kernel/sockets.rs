@@ -1,6 +1,6 @@
 //! The sockets of a host: their ports, their listeners, and the segments that leave and arrive.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 
@@ -8,11 +8,13 @@ use super::connection::{Connection, Phase};
 use super::datagrams::DatagramSockets;
 use super::options::{self, Options, REUSE_ADDRESS, REUSE_PORT};
 use super::segment::{
-    Body, FREE_PORTS, Segment, choose_local_host, covers, find_route, find_wildcard, is_loopback,
-    name_address,
+    Body, FREE_PORTS, Segment, choose_local_host, covers, find_host, find_route, find_wildcard,
+    is_loopback, name_address,
 };
+use super::services::{DeadPort, Services};
 use super::socket::{Owner, Role, Socket};
 use super::socket_table::{Row, State};
+use super::tcp_information::encode_tcp_information;
 use crate::base::{SimDuration, SimTime};
 use crate::guest::wire::Errno;
 use crate::guest::wire::events::{READABLE, WRITABLE};
@@ -37,6 +39,7 @@ pub(in crate::guest) struct Sockets {
     /// The end of TIME_WAIT for each port, by `SO_REUSEADDR` and `SO_REUSEPORT` of its socket.
     waiting_ports: BTreeMap<(u16, [bool; 2]), SimTime>,
     datagrams: DatagramSockets,
+    services: Services,
 
     unsent: Vec<Segment>,
     loopback: VecDeque<(SimTime, Segment)>,
@@ -50,6 +53,8 @@ pub(in crate::guest) struct Sockets {
 pub(crate) enum SocketEvent {
     /// With an address such as `0.0.0.0:80`.
     Listens(String),
+    /// The process that has listened for clients on this port has ended, and its program goes on.
+    Abandons(u16),
     /// What a trace should show beside the segments.
     Note(String),
 }
@@ -64,6 +69,7 @@ impl Sockets {
             last_port: *FREE_PORTS.end(),
             waiting_ports: BTreeMap::new(),
             datagrams: DatagramSockets::new(address.to_bits()),
+            services: Services::default(),
             unsent: Vec::new(),
             loopback: VecDeque::new(),
             simulated_time: SimTime::ZERO,
@@ -128,6 +134,26 @@ impl Sockets {
         self.by_id.get(&id).is_some_and(Socket::is_listening)
     }
 
+    pub(super) fn list_listening_ports(&self) -> BTreeSet<u16> {
+        let listeners = self.by_id.values().filter(|socket| socket.is_listening());
+        listeners
+            .filter_map(|socket| Some(socket.bound?.port))
+            .collect()
+    }
+
+    /// A process has ended, before which these `ports` had a listener.
+    pub(super) fn note_end_of_process(&mut self, ports: &BTreeSet<u16>) {
+        for &port in ports.difference(&self.list_listening_ports()) {
+            if self.services.end_process(port, self.simulated_time) {
+                self.events.push(SocketEvent::Abandons(port));
+            }
+        }
+    }
+
+    pub(in crate::guest) fn find_dead_port(&self) -> Option<DeadPort> {
+        self.services.find_dead_port(&self.list_listening_ports())
+    }
+
     pub(super) fn describe(&self, id: SocketId) -> SocketState {
         let Some(socket) = self.by_id.get(&id) else {
             return self
@@ -143,6 +169,7 @@ impl Sockets {
             events: socket.list_events(),
             edges: socket.edges,
             timeouts: socket.options.timeouts(),
+            has_low_water: socket.options.low_water() > 1,
             has_spare_room: socket.has_spare_room(),
         }
     }
@@ -228,7 +255,8 @@ impl Sockets {
                     options::IS_LISTENING => {
                         i32::from(socket.is_listening()).to_le_bytes().to_vec()
                     }
-                    other => socket.options.get(other),
+                    options::INFORMATION => encode_tcp_information(socket),
+                    other => socket.options.get(other)?,
                 };
             }
             SocketRequest::CountBytes {} if socket.is_listening() => return Err(Errno::INVAL),
@@ -276,6 +304,7 @@ impl Sockets {
             }
         }
 
+        self.services.stop_host();
         self.by_id.clear();
         self.loopback.clear();
         segments
@@ -303,6 +332,16 @@ impl Sockets {
     pub(in crate::guest) fn receive(&mut self, segment: Segment, now: SimTime) {
         if matches!(segment.body, Body::Datagram(_) | Body::Unreachable) {
             return self.serving.extend(self.datagrams.receive(&segment));
+        }
+
+        let sender = find_host(segment.from.host.into());
+        if matches!(segment.body, Body::Syn { .. })
+            && sender.is_some_and(|host| host.as_client().is_some())
+        {
+            let port = segment.to.port;
+            let is_listening = self.list_listening_ports().contains(&port);
+            self.services
+                .add_attempt(port, is_listening, self.simulated_time);
         }
 
         let is_receiver =

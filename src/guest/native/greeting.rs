@@ -9,6 +9,7 @@
 //! | `continues` | The program has read or sent a message since then. |
 //! | `reads` | The program reads its first input. |
 //! | `call TEXT` | The program has made this system call. |
+//! | `spins` | A thread that `spins` has sent into the library sleeps. |
 //! | `detaches` | The first process has exited with the code 0, and others continue. |
 
 use std::collections::BTreeSet;
@@ -73,6 +74,7 @@ impl Greeting {
                 self.denied = Some(call.to_owned());
             }
             ("continues", "") => self.denied = None,
+            ("spins", "") => {}
             ("reads", "") => self.must_read = false,
             ("call", call) => output.push(Output::Call(call.to_owned())),
             ("detaches", "") => output.push(Output::Detaches),

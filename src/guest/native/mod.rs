@@ -3,11 +3,13 @@
 //! * `library/` is preloaded into the program, and speaks the lock-step protocol for it.
 //! * `embedded` offers that library to the loader, and `greeting` makes sure that it runs.
 //! * `command` finds the executable, and `executable` refuses one that the library cannot enter.
+//! * `spins` sends a thread into the library if it waits in a loop without any call.
 
 mod command;
 mod embedded;
 mod executable;
 mod greeting;
+mod spins;
 
 use std::cell::RefCell;
 use std::os::unix::ffi::OsStrExt;
@@ -17,6 +19,7 @@ use std::rc::Rc;
 
 pub(super) use executable::explain_escape;
 pub(super) use greeting::Greeting;
+pub(super) use spins::SpinWatch;
 
 use super::child::{Launch, LaunchKind};
 use super::interpreter::{find_command, read_variable};
@@ -102,7 +105,7 @@ pub(super) fn plan_launch_on_host(
         has_preemption: config.preemption,
         is_on_host: true,
         has_neighbours: host.name.as_node().is_some() && config.processes.len() > 1,
-        lists_calls: host.name.as_node().is_some() && Inspection::find_current().lists_calls,
+        lists_calls: Inspection::find_current().lists_calls,
         host_name: encode_name(&host.name.to_string()),
         address: find_ip_address(host.name).to_bits(),
         monotonic_offset: host.monotonic_offset,

@@ -46,6 +46,7 @@ declare_errors! {
     PIPE = 32,
     DOM = 33,
     RANGE = 34,
+    DEADLK = 35,
     NAMETOOLONG = 36,
     NOSYS = 38,
     NOTSOCK = 88,

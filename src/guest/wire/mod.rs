@@ -34,6 +34,9 @@ pub(crate) const REPLY: &[u8] = b"reply ";
 /// The most bytes that a process sends in notices between two replies, and the most in a preview.
 pub(crate) const MAX_NOTICED_BYTES: usize = 4_096;
 
+/// The code of the SIGSYS with which the simulator interrupts a loop without calls. Linux has no such code.
+pub(crate) const CODE_OF_SPIN: i32 = -100;
+
 /// The names under which a program sees folders whose real names differ between runs. Each `_` is a
 /// folder, so that `..` still works after a program has simplified a path.
 pub(crate) const OWN_FOLDER: &str = "/atropos";
@@ -139,6 +142,8 @@ declare_structs! {
         edges: [u64; 2],
         /// `SO_RCVTIMEO` and `SO_SNDTIMEO` in nanoseconds, or 0.
         timeouts: [u64; 2],
+        /// True if `SO_RCVLOWAT` asks for more than one byte.
+        has_low_water: bool,
         /// True if sends of [`MAX_NOTICED_BYTES`] in all succeed, and change no event.
         has_spare_room: bool,
     }
@@ -210,8 +215,8 @@ declare_enum! {
         OpenSocket { inode: u64, protocol: Protocol, is_ipv6: bool },
         /// `was_passed` is true if the descriptor has come through a Unix socket.
         FindSocket { inode: u64, was_passed: bool },
-        /// The sockets are on their way through a Unix socket, and stay open meanwhile.
-        PassSockets { sockets: Vec<SocketId> },
+        /// The socket is on its way through a Unix socket, and stays open meanwhile.
+        PassSocket { socket: SocketId, inode: u64 },
         /// The process has closed all other sockets.
         KeepSockets { sockets: Vec<SocketId> },
         /// The child gets the sockets and the mappings of its parent.

@@ -11,10 +11,10 @@ use crate::base::keys::CheckSpec;
 use crate::base::long_text::{escape_terminal_controls, shorten_message};
 use crate::base::{NodeId, SimTime};
 use crate::guest::{GuestFailure, NodeLog};
-use crate::monitor::{Evidence, Monitor, Observations, Violations};
+use crate::monitor::{Evidence, Monitor, Observations, PROGRAM_CHECK, Violations};
 
 pub(in crate::protocols) const PROGRAM: CheckSpec = CheckSpec {
-    name: "program",
+    name: PROGRAM_CHECK,
     doc: "No program exits, floods, prints something other than messages, or fails to answer \
           `init`.",
 };

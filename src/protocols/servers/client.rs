@@ -173,6 +173,10 @@ impl ServerClient {
                 }
             }
             HostEvent::Output(_, Output::Log(text)) => self.log(&text, ctx),
+            HostEvent::Output(_, Output::Call(call)) => {
+                let mut records = self.deployment.records.borrow_mut();
+                records.client_logs[ctx.id().index()].push(ctx.now(), &format!("thread {call}"));
+            }
             HostEvent::Output(_, Output::Send(line)) if !line.trim().is_empty() => {
                 if let Err(why) = self.accept_line(&line, ctx) {
                     self.refuse(&format!("printed `{}`: {why}", shorten_message(&line)), ctx);
@@ -201,6 +205,7 @@ impl ServerClient {
             HostEvent::Output(..)
             | HostEvent::Disk(_)
             | HostEvent::Listens(_)
+            | HostEvent::Abandons(_)
             | HostEvent::Serves(_)
             | HostEvent::Note(_)
             | HostEvent::Damage(_) => {}

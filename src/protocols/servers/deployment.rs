@@ -8,7 +8,7 @@ use std::rc::Rc;
 use crate::base::{Address, NodeId, Probability, SimTime};
 use crate::guest::{GuestFailure, Host, Segment, ServerConfig};
 use crate::protocols::program::monitor::ProgramRecords;
-use crate::workload::{MessageCounts, ServerAccount};
+use crate::workload::{DeadServer, MessageCounts, ServerAccount};
 
 pub(super) struct Deployment {
     /// The numbers of nodes and of clients.
@@ -35,6 +35,8 @@ pub(super) struct Machine {
     pub(super) up_since: Option<SimTime>,
     /// What each process has turned out to be, by its name.
     pub(super) conduct: BTreeMap<String, Conduct>,
+    /// True if the last process that has abandoned its port had the right to stop.
+    pub(super) may_have_stopped: bool,
     /// What the kernel still delivers after the last kill.
     pub(super) last_segments: Vec<Segment>,
 
@@ -118,14 +120,22 @@ impl Deployment {
         let mut account = self.account.take();
 
         for (node, machine) in (0..).zip(&self.machines) {
-            let text = machine
-                .borrow()
-                .host
-                .as_ref()
-                .and_then(Host::read_log_files);
+            let (node, machine) = (NodeId(node), machine.borrow());
+            let Some(host) = &machine.host else {
+                continue;
+            };
+
             account
                 .log_files
-                .extend(text.map(|text| (NodeId(node), text)));
+                .extend(host.read_log_files().map(|text| (node, text)));
+            account
+                .dead_servers
+                .extend(host.find_dead_port().map(|dead| DeadServer {
+                    node,
+                    port: dead.port,
+                    first_refusal: dead.first_refusal,
+                    unasked_end: dead.end_of_process.filter(|_| !machine.may_have_stopped),
+                }));
         }
         account
     }

@@ -369,6 +369,13 @@ impl ServerNode {
                     "atropos: a process listens on {address}"
                 )));
             }
+            HostEvent::Abandons(port) => {
+                machine.may_have_stopped =
+                    self.has_disk_error || self.config.restart_after.is_some();
+                ctx.observe(Observation::Stderr(format!(
+                    "atropos: the process that has listened on the port {port} has ended"
+                )));
+            }
             HostEvent::Note(text) => ctx.observe(Observation::Reported(text)),
             HostEvent::Damage(text) => ctx.observe(Observation::Damage(text)),
             HostEvent::Disk(event) => self.handle_disk_event(event, machine, ctx),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::base::{ClientId, NodeId};
+use crate::base::{ClientId, NodeId, SimTime};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct ClientAccount {
@@ -121,6 +121,17 @@ pub(crate) struct ServerAccount {
     pub(crate) mapped_file: Option<String>,
     /// The ends of the log files on each host that has any.
     pub(crate) log_files: Vec<(NodeId, String)>,
+    pub(crate) dead_servers: Vec<DeadServer>,
+}
+
+/// A host is up, but has refused clients until the end of the run, on a port that has served them before.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct DeadServer {
+    pub(crate) node: NodeId,
+    pub(crate) port: u16,
+    pub(crate) first_refusal: SimTime,
+    /// The time at which the process of the port has ended, although nothing allowed that.
+    pub(crate) unasked_end: Option<SimTime>,
 }
 
 impl ServerAccount {

@@ -5,7 +5,7 @@ mod account;
 mod config;
 
 pub(crate) use account::{
-    ClientAccount, HeldOutput, MessageCounts, OmittedResponses, OperationClass, RequestCounts,
-    ServerAccount,
+    ClientAccount, DeadServer, HeldOutput, MessageCounts, OmittedResponses, OperationClass,
+    RequestCounts, ServerAccount,
 };
 pub(crate) use config::{MaelstromConfig, MaelstromWorkload, NeighbourLayout};

@@ -14,7 +14,17 @@ assert len(Path("/proc/self/statm").read_text().split()) == 7
 assert os.readlink("/proc/self") == str(os.getpid())
 
 assert os.getuid() != 0 and pwd.getpwuid(os.getuid()).pw_dir == os.getcwd()
-assert os.stat(".").st_uid == os.getuid()
+assert os.stat(".").st_uid == os.getuid() == ctypes.CDLL(None).getauxval(11)
+
+# No way leads to the values of the real machine.
+assert Path("/proc/self/root/proc/meminfo").read_text() == Path("/proc/meminfo").read_text()
+assert os.readlink(f"/proc/self/fd/{os.open('/proc/self/fd', os.O_RDONLY)}") == "/proc/self/fd"
+assert int(Path("/etc/machine-id").read_text(), 16) == 0x0A010001
+
+with open("holes", "wb") as file:
+    file.seek(1 << 28)
+    file.write(b"x")
+assert os.stat("holes").st_blocks == 8
 
 assert ctypes.CDLL(None).getifaddrs(ctypes.byref(ctypes.c_void_p())) == 0
 assert [name for _, name in socket.if_nameindex()] == ["lo", "eth0"]

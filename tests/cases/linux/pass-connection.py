@@ -17,3 +17,21 @@ socket.send_fds(master, [b"x"], [connection.fileno()])
 connection.close()
 os.wait()
 assert client.recv(9) == b"hello"
+
+
+def pass_new_connection() -> socket.socket:
+    """Returns the other end of a connection that only a message holds."""
+    peer = socket.create_connection(listener.getsockname(), timeout=1)
+    with listener.accept()[0] as own:
+        socket.send_fds(master, [b"x"], [own.fileno()])
+    return peer
+
+
+# The connection ends if its message is read without room for descriptors, or is never read.
+client = pass_new_connection()
+worker.recv(1)
+assert client.recv(9) == b""
+
+client = pass_new_connection()
+worker.close()
+assert client.recv(9) == b""

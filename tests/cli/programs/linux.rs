@@ -98,6 +98,9 @@ fn calls_follow_their_man_pages() {
         "packet-split.py",
         "pass-connection.py",
         "owner-of-lock.py",
+        "lock-cycle.py",
+        "polls-file.sh",
+        "socket-options.py",
         "kill-group.py",
         "write-with-dsync.py",
         "timer-value",
@@ -113,6 +116,34 @@ fn calls_follow_their_man_pages() {
             "{program}"
         );
     }
+}
+
+#[test]
+fn log_names_what_the_host_lacks() {
+    let Some(folder) = open_cases() else { return };
+    write_scenario(&folder, "unsupported.py", "");
+    folder.atropos("run test.toml").with(VALID);
+
+    let log = read_log(&folder);
+    for attempt in [
+        "size of its files",
+        "open files",
+        "queue of errors",
+        "control messages",
+        "MSG_MORE",
+    ] {
+        assert!(log.contains(attempt), "{attempt}: {log}");
+    }
+}
+
+#[test]
+fn epoll_set_that_two_processes_use_is_refused() {
+    let Some(folder) = open_cases() else { return };
+    write_scenario(&folder, "shared-epoll.py", "");
+
+    let err = folder.atropos("run test.toml").with(2).err;
+    assert!(err.contains("give each process its own set"), "{err}");
+    assert!(err.contains("| one process has used the set"), "{err}");
 }
 
 #[test]

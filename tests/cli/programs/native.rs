@@ -68,6 +68,19 @@ fn calls_behave_as_on_linux_and_repeat() {
 }
 
 #[test]
+fn loop_without_calls_stops_at_the_same_place_in_each_run() {
+    let folder = create_folder(&PROBE);
+
+    let logs = [0; 3].map(|_| {
+        run_probe(&folder, "spins").with(0);
+        folder.read("results/maelstrom-echo/0x0/n0.log")
+    });
+
+    assert!(logs[0].contains("stopped in phase"), "{}", logs[0]);
+    assert!(logs.iter().all(|log| *log == logs[0]), "{logs:#?}");
+}
+
+#[test]
 fn nothing_of_the_machine_reaches_the_program() {
     let read_sources = |seed: u64, secret: &str| -> Vec<String> {
         let folder = create_folder(&PROBE);
@@ -121,7 +134,8 @@ fn what_cannot_be_simulated_is_a_usage_error_in_every_command() {
     let cases = [
         ("shares", "n0 calls `shmget`, which atropos cannot simulate"),
         ("io-uring", "after it had tried `io_uring_setup`"),
-        ("--set program.turn_timeout=2s spins", "let the loop yield"),
+        ("--set program.turn_timeout=1s counts", "let the loop yield"),
+        ("--set program.turn_timeout=1s loops", "the loop is endless"),
         (
             "binds",
             "calls `bind`, which atropos cannot simulate: nodes talk only through messages",

@@ -48,20 +48,63 @@ fn server_that_does_not_come_back_is_invalid_whatever_its_wrapper_does() {
 }
 
 #[test]
+fn server_whose_port_refuses_clients_to_the_end_is_not_valid() {
+    let Some(folder) = open_cases() else { return };
+    let dies = "$1 & sleep 1; kill -ABRT $!";
+    let hangs = "[ -e used ] && exec sleep 99; touch used; sync; exec $1";
+
+    for (script, rest, code, reason) in [
+        (
+            &*format!("{dies}; sleep 99"),
+            "",
+            1,
+            "a server has ended unasked at 1.",
+        ),
+        (
+            &format!("{dies}; sleep 99"),
+            "--set servers.restart_after=1s",
+            3,
+            "has refused",
+        ),
+        (
+            hangs,
+            &format!("--set {}", CRASH.replace(' ', "")),
+            3,
+            "n0 has refused clients on the port 7000",
+        ),
+    ] {
+        write_scenario(&folder, script, "");
+        let ended = folder.atropos(&format!("run test.toml --json --set duration=8s {rest}"));
+
+        let (_, detail) = find_check(&parse_results(&ended.with(code)), "requests");
+        assert!(detail.contains(reason), "{script}: {detail}");
+    }
+
+    // A supervisor of its own may start the server again.
+    write_scenario(&folder, &format!("{dies}; sleep 6; $1"), "");
+    folder.atropos("run test.toml --set duration=8s").with(0);
+
+    let log = folder.read("results/test/0x0/n0.log");
+    for line in ["was killed by the signal 6", "on the port 7000 has ended"] {
+        assert!(log.contains(line), "{log}");
+    }
+}
+
+#[test]
 fn failed_restart_quotes_the_damage() {
     let Some(folder) = open_cases() else { return };
     let script =
         "[ -e state ] && { seq 99; exit 1; }; : > state; sync; echo text >> state; exec $1";
     write_scenario(&folder, script, CRASH);
 
-    let details = (0..4).map(|seed| {
+    let quote = "the crash has lost 1 of 1 unsynced change of `data/state`";
+    let count_quotes = |seed| {
         let ended = folder
-            .atropos(&format!("run test.toml --json --seed {seed}"))
+            .atropos(&format!("run test.toml --seed {seed}"))
             .with(1);
-        find_check(&parse_results(&ended), "program").1.to_owned()
-    });
-    let quote = "| the crash has lost 1 of 1 unsynced change of `data/state`";
-    assert!({ details }.any(|detail| detail.contains(quote)));
+        ended.unwrapped().matches(quote).count()
+    };
+    assert_eq!((0..4).map(count_quotes).max(), Some(1));
 }
 
 #[test]
@@ -134,6 +177,14 @@ fn fault_that_the_final_reads_cut_short_is_named() {
     );
     let err = folder.atropos("run test.toml").err;
     assert!(err.contains("`pause` lasts only 500ms"), "{err}");
+
+    let err = folder
+        .atropos("validate test.toml --set faults.0.at=1.7s")
+        .err;
+    assert!(
+        err.contains("all faults end at 1.5s (`clients.until`)"),
+        "{err}"
+    );
 }
 
 #[test]
@@ -193,6 +244,23 @@ fn usage_error_keeps_the_logs() {
 }
 
 #[test]
+fn saved_file_keeps_its_holes() {
+    use std::os::unix::fs::MetadataExt;
+
+    let Some(folder) = open_cases() else { return };
+    let script = "truncate -s 100M holes; echo end >> holes";
+    folder.write(
+        "test.toml",
+        format!("extends = 'alone.toml'\nservers.processes = [\"sh -c '{script}'\"]"),
+    );
+    folder.atropos("replay test.toml --save-files a").with(0);
+
+    let saved = folder.0.join("a/n0/data/holes").metadata().unwrap();
+    assert_eq!(saved.len(), (100 << 20) + 4);
+    assert!(saved.blocks() < 1_000, "{}", saved.blocks());
+}
+
+#[test]
 fn replay_lists_calls_and_saves_files_without_changing_the_run() {
     let Some(folder) = open_cases() else { return };
     let script = "echo early > state; sleep 1; echo late > state; sleep 9";
@@ -207,6 +275,7 @@ fn replay_lists_calls_and_saves_files_without_changing_the_run() {
         .with(0)
         .out;
     assert!(out.contains(r#"openat(path=(-100, "state")"#), "{out}");
+    assert!(folder.read("results/test/0x0/c0.log").contains(" read("));
 
     for (flags, text) in [
         ("--until 500ms --save-files a", "early\n"),

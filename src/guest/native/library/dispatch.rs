@@ -50,6 +50,7 @@ pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
 
 fn schedule_and_execute(call: &Call, context: &mut Context) -> Result {
     with(|process| process.running_thread().blocked_signals = context.blocked_signals);
+    threads::count_call();
     threads::pass_checkpoint(classify_call(call));
 
     loop {

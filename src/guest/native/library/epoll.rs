@@ -16,10 +16,12 @@ pub(crate) fn create(call: &Call) -> Result {
     let descriptor = call.forward()?;
 
     with(|process| {
-        let sets = &mut process.descriptors.epoll_sets;
-        let id = sets.keys().last().map_or(0, |last| last + 1);
+        let id = process.node.epoll_versions.take_number();
 
-        sets.insert(id, EpollSet::default());
+        process
+            .descriptors
+            .epoll_sets
+            .insert(id, EpollSet::default());
         process.add_descriptor(descriptor as i32, Kind::Epoll(id));
     });
     Ok(descriptor)
@@ -60,6 +62,7 @@ fn change_set(id: u64, change: impl FnOnce(&mut EpollSet) -> Result<()>) -> Resu
     with(|process| {
         let set = process.descriptors.epoll_sets.entry(id).or_default();
         change(set)?;
+        process.node.epoll_versions.add_change(id, set);
 
         if set.is_nested && !set.is_empty() {
             link::refuse(format_args!(
@@ -87,6 +90,10 @@ pub(crate) fn wait(
         return Err(Errno::INVAL);
     }
 
+    if let Kind::Epoll(id) = kind {
+        refuse_outdated_set(id);
+    }
+
     // Only the kernel can tell a wrong descriptor from a set that has outlasted `execve`.
     if !matches!(kind, Kind::Epoll(_))
         && let count @ 1.. = kernel::take_events(descriptor, events)?
@@ -102,6 +109,8 @@ pub(crate) fn wait(
     let Kind::Epoll(id) = kind else {
         return kernel::take_events(descriptor, events);
     };
+
+    refuse_outdated_set(id);
 
     let take_real = |room: Buffer<'_, Event>| match room.len() {
         0 => Ok(0),
@@ -123,6 +132,21 @@ pub(crate) fn wait(
 
     let count = first(events)?;
     Ok(count + second(events.skip(count))?)
+}
+
+/// On Linux, the processes share one set.
+fn refuse_outdated_set(id: u64) {
+    let is_outdated = with(|process| {
+        let set = process.descriptors.epoll_sets.get(&id);
+        set.is_some_and(|set| process.node.epoll_versions.is_outdated(id, set))
+    });
+
+    if is_outdated {
+        link::refuse(format_args!(
+            "waits on an epoll set whose sockets another process has changed since `fork`, which \
+             atropos cannot simulate: give each process its own set"
+        ));
+    }
 }
 
 /// Fills a buffer with events, and returns their number.

@@ -85,15 +85,15 @@ fn find_member(process: &mut Process, id: i32) -> Result<&mut Member> {
 }
 
 impl Process {
-    /// Lets the other programs of the host find the process.
+    /// Lets the simulator and the other programs of the host find the process, even if it only spins.
     pub(crate) fn introduce(&mut self, member: &Member) {
-        if self.node.settings.is_on_host {
-            let Member {
-                id, group, real_id, ..
-            } = *member;
-            let process = Neighbour { id, group, real_id };
-            self.give_notice(Request::Introduce { process });
-        }
+        let Member {
+            id, group, real_id, ..
+        } = *member;
+        let process = Neighbour { id, group, real_id };
+
+        self.give_notice(Request::Introduce { process });
+        self.link.flush();
     }
 
     /// Of the processes of other programs, only the ids are known.

@@ -3,6 +3,7 @@
 
 use alloc::vec::Vec;
 
+use crate::denials::log_failure;
 use crate::host::count_processors;
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::Time;
@@ -10,6 +11,7 @@ use crate::model::clock::{MILLISECOND, split_time};
 use crate::pointer::Pointer;
 use crate::state::with;
 
+const FILE_SIZE: usize = 1;
 const DATA: usize = 2;
 const STACK: usize = 3;
 const CORE: usize = 4;
@@ -73,6 +75,18 @@ pub(crate) fn control_limit(
             _ => 0,
         };
         with(|process| process.heritage.limits[resource] = new);
+
+        match resource {
+            FILE_SIZE if soft != UNLIMITED => {
+                log_failure(format_args!("to limit the size of its files"))
+            }
+            OPEN_FILES if soft < USUAL_OPEN_FILES => {
+                log_failure(format_args!(
+                    "to allow fewer than {USUAL_OPEN_FILES} open files"
+                ));
+            }
+            _ => {}
+        }
     }
 
     if let Some(old) = old {

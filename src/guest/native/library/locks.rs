@@ -3,6 +3,7 @@
 use crate::kernel::{self, Errno, LockCommand, Result};
 use crate::layouts::FileLock;
 use crate::model::clock::MILLISECOND;
+use crate::model::family::LockWait;
 use crate::state::with;
 use crate::structures::Word;
 use crate::{groups, host, link, threads};
@@ -34,22 +35,56 @@ pub(crate) fn control(descriptor: i32, command: i32, argument: Word<'_>) -> Opti
         }
         argument.pointer().write(lock)
     };
-    let take = |command| {
-        let mut lock = argument.pointer().read()?;
-        wait_for_lock(|| kernel::control_lock(descriptor, command, &mut lock))
-    };
 
     match command {
         F_GETLK => Some(test(LockCommand::Test)),
         F_OFD_GETLK => Some(test(LockCommand::TestForFile)),
-        F_SETLKW => Some(take(LockCommand::Take)),
-        F_OFD_SETLKW => Some(take(LockCommand::TakeForFile)),
+        F_SETLKW => Some(
+            argument
+                .pointer()
+                .read()
+                .and_then(|lock| take_for_process(descriptor, lock)),
+        ),
+        F_OFD_SETLKW => Some(argument.pointer().read().and_then(|mut lock| {
+            wait_for_lock(|| kernel::control_lock(descriptor, LockCommand::TakeForFile, &mut lock))
+        })),
         _ => None,
     }
 }
 
 /// `F_UNLCK`
 const UNLOCKED: i16 = 2;
+
+/// Only for these locks, Linux detects deadlocks (`man 2 fcntl_locking`).
+fn take_for_process(descriptor: i32, lock: FileLock) -> Result {
+    let result = wait_for_lock(|| {
+        let result = kernel::control_lock(descriptor, LockCommand::Take, &mut { lock });
+        if result != Err(Errno::AGAIN) {
+            return result;
+        }
+
+        let mut obstacle = lock;
+        kernel::control_lock(descriptor, LockCommand::Test, &mut obstacle)?;
+
+        with(|process| {
+            let now = process.node.clock.now;
+            let wait = &mut process.member().lock_wait;
+            *wait = Some(LockWait {
+                owner: obstacle.owner.cast_unsigned(),
+                first_attempt: wait.map_or(now, |wait| wait.first_attempt),
+                last_attempt: now,
+            });
+
+            match process.node.family.has_caused_deadlock(process.slot) {
+                true => Err(Errno::DEADLK),
+                false => result,
+            }
+        })
+    });
+
+    with(|process| process.member().lock_wait = None);
+    result
+}
 
 /// The owner can be another program of the host, whose calls this one does not see.
 fn wait_for_lock(mut attempt: impl FnMut() -> Result) -> Result {

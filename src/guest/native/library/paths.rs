@@ -14,7 +14,7 @@ use crate::model::paths::{
 };
 use crate::pointer::Buffer;
 use crate::state::{Process, with};
-use crate::system_files::{self, SystemFile};
+use crate::system_files::{self, SystemFile, remove_thread};
 use crate::wire::SYSTEM_FOLDER;
 use crate::{host, link};
 
@@ -64,7 +64,13 @@ impl Place {
             Route::Direct => terminate(given),
             Route::Absolute(path) => terminate(&path),
             Route::Anchored(anchor, rest) => anchor.locate(&rest),
-            Route::System(path) => system_file.insert(SystemFile::find(path)).locate(),
+            Route::System(path) => {
+                let file = SystemFile::find(path);
+                if let Some(path) = file.follow_root() {
+                    return Place::locate(folder, path);
+                }
+                system_file.insert(file).locate()
+            }
         };
 
         Place {
@@ -245,7 +251,7 @@ impl Process {
 
         let own = format!("/proc/{}", self.member().real_id);
         match remove_folder(path, own.as_bytes()) {
-            Some(rest) => [b"/proc/self", rest].concat(),
+            Some(rest) => [b"/proc/self", remove_thread(rest)].concat(),
             None => hide_anchors(path, &self.real_anchors),
         }
     }

@@ -19,6 +19,9 @@ use crate::traps::Context;
 use crate::wire::{Request, Slot};
 use crate::{descriptors, futex, link, turns};
 
+/// SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.
+const SIGNALS_OF_CRASHES: [i32; 5] = [4, 6, 7, 8, 11];
+
 /// The frame of `posix_spawn`, and a little more.
 pub(crate) type StackTop = [u32; 256];
 
@@ -88,6 +91,9 @@ fn start_child(
         let slot = process.node.family.add_child(id).ok_or(Errno::AGAIN)?;
         process.node.family.members[slot].holds_parent = holds_parent;
 
+        for set in process.descriptors.epoll_sets.values_mut() {
+            set.shared_version.get_or_insert(0);
+        }
         if !process.descriptors.sockets.is_empty() || process.node.has_mappings {
             process.announce(Request::Fork { child: slot });
         }
@@ -203,6 +209,13 @@ pub(crate) fn exit(code: i32) -> ! {
 pub(crate) fn die(process: &mut Process, signal: i32) -> ! {
     if signal == SIGKILL {
         process.link.say(format_args!("kills"));
+    }
+
+    // The simulator reports only the end of the first process, and a parent can hide a crash.
+    if process.slot != FIRST && SIGNALS_OF_CRASHES.contains(&signal) {
+        let id = process.id;
+        let line = format_args!("log atropos: the process {id} was killed by the signal {signal}");
+        process.link.say(line);
     }
     prepare_end(process);
     kill_others(process);

@@ -25,6 +25,8 @@ use crate::wire::{self, Setup};
 use crate::{descriptors, limits, memory, paths, readiness, sockets, timers, traps, user, vdso};
 
 // The entries of the auxiliary vector.
+/// `AT_UID`, `AT_EUID`, `AT_GID` and `AT_EGID`.
+const AT_IDS: [usize; 4] = [11, 12, 13, 14];
 const AT_RANDOM: usize = 25;
 const AT_EXECFN: usize = 31;
 const AT_SYSINFO_EHDR: usize = 33;
@@ -83,6 +85,14 @@ impl Startup {
             // SAFETY: the kernel has put 16 bytes there.
             let random = unsafe { Buffer::new(address, 16) };
             random.fill(|bytes| process.node.entropy.fill(bytes))?;
+        }
+        for key in AT_IDS
+            .into_iter()
+            .filter(|_| process.node.settings.is_on_host)
+        {
+            if let Some(entry) = self.find_auxiliary_entry(key) {
+                entry.write([key, wire::USER as usize])?;
+            }
         }
         if let Some(image) = self.find_auxiliary_value(AT_SYSINFO_EHDR) {
             // SAFETY: the kernel has mapped its vDSO there.
@@ -164,16 +174,22 @@ impl Startup {
     }
 
     fn find_auxiliary_value(&self, wanted: usize) -> Option<usize> {
+        let [_, value] = self.find_auxiliary_entry(wanted)?.read().ok()?;
+        Some(value)
+    }
+
+    fn find_auxiliary_entry(&self, wanted: usize) -> Option<Pointer<'_, [usize; 2]>> {
         // SAFETY: the auxiliary vector follows the environment, and ends with the key 0.
         unsafe {
             let variables = pointer::read_until_null(self.environment).len();
             let first = self.environment + (variables + 1) * size_of::<usize>();
 
             let addresses = (first..).step_by(size_of::<[usize; 2]>());
-            let entries =
-                addresses.map_while(|address| Pointer::<[usize; 2]>::new(address).read_optional());
-            let mut entries = entries.take_while(|[key, _]| *key != 0);
-            entries.find_map(|[key, value]| (key == wanted).then_some(value))
+            let entries = addresses.map(|address| Pointer::<[usize; 2]>::new(address));
+            let find_key = |entry: &Pointer<'_, [usize; 2]>| entry.read().map_or(0, |[key, _]| key);
+
+            let mut entries = entries.take_while(|entry| find_key(entry) != 0);
+            entries.find(|entry| find_key(entry) == wanted)
         }
     }
 }

@@ -13,6 +13,7 @@ use crate::kernel;
 use crate::layouts::SignalAction;
 use crate::link::{self, Link};
 use crate::model::clock::Clock;
+use crate::model::epoll::SetVersions;
 use crate::model::family::{Family, Member};
 use crate::model::mappings::Mappings;
 use crate::model::random::Random;
@@ -103,6 +104,7 @@ pub(crate) struct Node {
     /// As in `Reply`.
     pub(crate) next_stop: u64,
     pub(crate) logged_denials: LoggedDenials,
+    pub(crate) epoll_versions: SetVersions,
 
     /// True once the empty files exist that stand for those of `/proc` and `/sys`.
     pub(crate) has_system_files: bool,

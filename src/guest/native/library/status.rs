@@ -75,6 +75,7 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     let is_regular = status.kind() == FileType::Regular && status.links > 0 && is_input;
     let is_old = status.changed[0] + MARGIN_SECONDS < real_start.cast_signed();
 
+    let mut holes = 0;
     let inode = match status.kind() {
         // The real file that stands for it can have the inode of a removed one.
         _ if is_of_system => Some(Inode {
@@ -84,7 +85,13 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
         }),
         _ if is_regular && is_old => None,
         FileType::Folder => describe_folder(status.identity())?,
-        _ => ask_for_inode(status.identity(), is_regular)?,
+        _ => {
+            let file = status.identity();
+            let reply = request_file(FileRequest::Describe { file, is_regular })?;
+
+            holes = reply.values[0];
+            wire::decode(&reply.bytes)
+        }
     };
 
     status.accessed = status.modified;
@@ -121,7 +128,8 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     }
 
     status.block_bytes = BLOCK_BYTES;
-    status.sectors = status.size.next_multiple_of(BLOCK_BYTES) / SECTOR_BYTES;
+    let blocks = status.size.div_ceil(BLOCK_BYTES).saturating_sub(holes);
+    status.sectors = blocks * (BLOCK_BYTES / SECTOR_BYTES);
     Ok(status)
 }
 
@@ -130,7 +138,9 @@ fn split_signed_time(time: u64) -> Time {
     [time.div_euclid(second), time.rem_euclid(second)]
 }
 
-fn ask_for_inode(file: Identity, is_regular: bool) -> Result<Option<Inode>> {
+/// Gives the file an inode if it has none.
+fn ask_for_inode(file: Identity) -> Result<Option<Inode>> {
+    let is_regular = false;
     let reply = request_file(FileRequest::Describe { file, is_regular })?;
     Ok(wire::decode(&reply.bytes))
 }
@@ -141,7 +151,7 @@ fn describe_folder(folder: Identity) -> Result<Option<Inode>> {
         return Ok(Some(known));
     }
 
-    let inode = ask_for_inode(folder, false)?;
+    let inode = ask_for_inode(folder)?;
     if let Some(inode) = inode.filter(|inode| inode.device == OTHER_DEVICE && host::is_simulated())
     {
         with(|process| process.read_only_folders.insert(folder, inode));
@@ -237,5 +247,5 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
 fn find_inode(folder: i32, name: &[u8]) -> Option<u64> {
     let status =
         kernel::get_status_at(folder, &terminate(name), kernel::AT_SYMLINK_NOFOLLOW).ok()?;
-    Some(ask_for_inode(status.identity(), false).ok()??.number)
+    Some(ask_for_inode(status.identity()).ok()??.number)
 }

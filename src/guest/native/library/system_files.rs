@@ -44,8 +44,7 @@ impl SystemFile {
     /// `path` is absolute and plain.
     pub(crate) fn find(path: Vec<u8>) -> Self {
         let (own, thread) = with(|process| (process.id, process.scheduler.running()));
-        let Some((name, mut rest)) = remove_folder(&path, b"/proc").and_then(split_first_name)
-        else {
+        let Some((name, rest)) = remove_folder(&path, b"/proc").and_then(split_first_name) else {
             return SystemFile::Simulated { path, process: own };
         };
 
@@ -61,10 +60,7 @@ impl SystemFile {
             _ => return SystemFile::Simulated { path, process: own },
         };
 
-        // Each thread has the files of its process.
-        if let Some((_, of_thread)) = remove_folder(rest, b"/task").and_then(split_first_name) {
-            rest = of_thread;
-        }
+        let rest = remove_thread(rest);
 
         match split_first_name(rest) {
             Some((name, _)) if REAL_FILES.contains(&name) => SystemFile::Real {
@@ -75,6 +71,16 @@ impl SystemFile {
                 path: [OWN_FOLDER, rest].concat(),
                 process,
             },
+        }
+    }
+
+    /// Returns the absolute path of a file below `/proc/self/root`, which would lead to the real one.
+    pub(crate) fn follow_root(&self) -> Option<&[u8]> {
+        match self {
+            SystemFile::Real { rest, .. } => {
+                remove_folder(rest, b"/root").filter(|path| !path.is_empty())
+            }
+            _ => None,
         }
     }
 
@@ -244,6 +250,12 @@ pub(crate) fn create_stand_ins() {
             .map(kernel::close);
         previous = path;
     }
+}
+
+/// Each thread has the files of its process, so `/task/7/fd` becomes `/fd`.
+pub(crate) fn remove_thread(path: &[u8]) -> &[u8] {
+    let of_thread = remove_folder(path, b"/task").and_then(split_first_name);
+    of_thread.map_or(path, |(_, rest)| rest)
 }
 
 /// Splits `/a/b` into `a` and `/b`.

@@ -117,6 +117,16 @@ impl Process {
         }
     }
 
+    /// False if nothing else could run while a thread spins.
+    fn can_end_loop(&self) -> bool {
+        let rivals = self.find_rivals();
+
+        self.threads.by_id.len() > 1
+            || rivals.has_relatives
+            || rivals.has_neighbours
+            || self.timers.find_next_deadline().is_some()
+    }
+
     fn suspend_running_thread(&mut self, wait: Wait, time: u64) {
         let deadline = self.node.clock.find_deadline_after(time);
         self.scheduler
@@ -232,10 +242,45 @@ pub(crate) fn yield_now() -> Result {
 
 /// Lets the thread sleep if it only polls.
 pub(crate) fn count_poll(poll: Poll) {
-    let Some(sleep) = with(|process| process.running_thread().spin.count(poll)) else {
-        return;
-    };
+    if let Some(sleep) = with(|process| process.running_thread().spin.count(poll)) {
+        suspend_spinning_thread(sleep);
+    }
+}
 
+/// Lets the time pass for a thread that makes calls without ever waiting.
+pub(crate) fn count_call() {
+    let sleep = with(|process| {
+        let sleep = process.running_thread().spin.count_call();
+        sleep.filter(|_| process.can_end_loop())
+    });
+
+    if let Some(sleep) = sleep {
+        reschedule(|process| {
+            process.count_busy_time(sleep);
+            process.suspend_running_thread(Wait::Spin, sleep);
+        });
+    }
+}
+
+/// The simulator has proved that the thread repeats a loop without any call. A loop that nothing can
+/// end continues, so that `turn_timeout` reports it.
+pub(crate) fn sleep_in_loop(context: &Context) {
+    let sleep = with(|process| {
+        process.running_thread().blocked_signals = context.blocked_signals;
+
+        process.can_end_loop().then(|| {
+            process.link.say(format_args!("spins"));
+            process.running_thread().spin.take_sleep()
+        })
+    });
+
+    if let Some(sleep) = sleep {
+        suspend_spinning_thread(sleep);
+        signals::deliver();
+    }
+}
+
+fn suspend_spinning_thread(sleep: u64) {
     reschedule(|process| {
         if !process.threads.has_reported_spin {
             process.threads.has_reported_spin = true;

@@ -13,7 +13,8 @@ use crate::processes::{self, StackTop};
 use crate::signals::{SA_RESETHAND, SIG_IGN};
 use crate::state::with;
 use crate::structures::CloneRequest;
-use crate::threads::Baton;
+use crate::threads::{self, Baton};
+use crate::wire::CODE_OF_SPIN;
 use crate::{dispatch, link, time};
 
 // The positions in `Registers`.
@@ -27,6 +28,7 @@ const RAX: usize = 13;
 const RCX: usize = 14;
 const RSP: usize = 15;
 const RIP: usize = 16;
+const LAST_TRAP: usize = 20;
 
 const SA_SIGINFO: u64 = 4;
 const SA_ONSTACK: u64 = 0x0800_0000;
@@ -76,8 +78,14 @@ unsafe extern "C" fn on_system_call(
 
     // SAFETY: the kernel has put both on the stack, for this handler alone.
     let (information, context) = unsafe { (&*information, &mut *context) };
-    if information.code != SYS_USER_DISPATCH {
-        link::refuse_without_baton();
+
+    // It shows whether the simulator has stepped the thread. A program could find it on its stack.
+    context.registers[LAST_TRAP] = 0;
+
+    match information.code {
+        SYS_USER_DISPATCH => {}
+        CODE_OF_SPIN => return threads::sleep_in_loop(context),
+        _ => link::refuse_without_baton(),
     }
 
     let registers = &context.registers;

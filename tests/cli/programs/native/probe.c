@@ -248,8 +248,52 @@ static void look_up_own_name(void) {
     CHECK(gethostname(host, sizeof host) == 0 && getaddrinfo(host, NULL, NULL, &addresses) == 0);
 }
 
+static void raise_flag(int signal) { flag = signal; }
+
+// Each loop is ended by something else. The last one passes through a hook of the library.
 static void spin_without_calls(void) {
+    sigset_t trap;
+    sigemptyset(&trap);
+    sigaddset(&trap, SIGTRAP);
+    signal(SIGTRAP, raise_flag);
+    sigprocmask(SIG_BLOCK, &trap, NULL);
+
+    signal(SIGALRM, raise_flag);
+    ualarm(5000, 0);
+    while (!flag) continue;
+
+    volatile int *shared = mmap(NULL, 4, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (fork() == 0) {
+        while (!*shared) continue;
+        _exit(0);
+    }
+    usleep(3000);
+    *shared = 1;
+    CHECK(wait(NULL) > 0);
+
+    // The place of the stop shows in `phase`.
+    static volatile int phase;
+    flag = 0;
     start_thread(set_flag_later);
+    while (!flag) phase = (phase + 1) % 7;
+
+    flag = 0;
+    start_thread(set_flag_later);
+    while (!flag) free(malloc(8));
+
+    fprintf(stderr, "stopped in phase %d\n", phase);
+    CHECK(sigprocmask(SIG_BLOCK, NULL, &trap) == 0 && sigismember(&trap, SIGTRAP));
+    CHECK(signal(SIGTRAP, SIG_DFL) == raise_flag);
+}
+
+// The registers repeat, but the number of rounds would depend on the real time.
+static void spin_and_count(void) {
+    static long rounds;
+    start_thread(set_flag_later);
+    while (!flag) __asm__ volatile("notq %0; negq %0; xor %%eax, %%eax" : "+m"(rounds) : : "rax", "cc");
+}
+
+static void loop_forever(void) {
     while (!flag) continue;
 }
 
@@ -310,7 +354,7 @@ static void hang(void) {
     FILE *witness = fopen("pipe", "w");
     fprintf(witness, "ready\n");
     fflush(witness);
-    spin_without_calls();
+    loop_forever();
 }
 
 static const struct {
@@ -323,7 +367,7 @@ static const struct {
     {"io-uring", need_io_uring}, {"shares", use_shared_memory}, {"crashes", crash},
     {"no-flush", omit_flush},    {"hangs", hang},           {"names", look_up_own_name},
     {"fails-later", fail_after_harmless_denial}, {"one-flush", flush_only_init},
-    {"kills", kill_self},
+    {"kills", kill_self},        {"counts", spin_and_count}, {"loops", loop_forever},
 };
 
 // atropos prints the fields of a body in the order of the alphabet.

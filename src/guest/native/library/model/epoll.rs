@@ -25,6 +25,50 @@ pub(crate) struct EpollSet {
     pub(crate) is_nested: bool,
     /// True if the real descriptors have left no room in the last buffer.
     pub(crate) is_starved: bool,
+    /// Since a `fork`, each process has a copy. This one has the changes up to this version.
+    pub(crate) shared_version: Option<u64>,
+}
+
+/// The latest changes of the sets that several processes of a node have.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct SetVersions {
+    /// The id of a set and its version, most recent first.
+    latest: [[u64; 2]; 8],
+    last_number: u64,
+}
+
+impl SetVersions {
+    /// Returns a new id or version.
+    pub(crate) fn take_number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+
+    /// The process has changed its copy of `set`. An outdated copy stays so.
+    pub(crate) fn add_change(&mut self, id: u64, set: &mut EpollSet) {
+        if set.shared_version.is_none() {
+            return;
+        }
+
+        let version = self.take_number();
+        if !self.is_outdated(id, set) {
+            set.shared_version = Some(version);
+        }
+
+        let known = self.latest.iter().position(|[other, _]| *other == id);
+        let replaced = known.unwrap_or(self.latest.len() - 1);
+        self.latest[..=replaced].rotate_right(1);
+        self.latest[0] = [id, version];
+    }
+
+    pub(crate) fn is_outdated(&self, id: u64, set: &EpollSet) -> bool {
+        let is_later = |own| {
+            self.latest
+                .iter()
+                .any(|&[other, version]| other == id && version > own)
+        };
+        set.shared_version.is_some_and(is_later)
+    }
 }
 
 struct Watch {

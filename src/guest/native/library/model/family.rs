@@ -47,6 +47,16 @@ pub(crate) struct Member {
     pub(crate) deadline: Option<u64>,
     /// The value of `changes` that the process has seen, if a change can end one of its waits.
     pub(crate) seen_changes: Option<u64>,
+    pub(crate) lock_wait: Option<LockWait>,
+}
+
+/// A process waits for the lock of a file by repeated attempts.
+#[derive(Clone, Copy)]
+pub(crate) struct LockWait {
+    /// The real id of the process that had the lock at the last attempt.
+    pub(crate) owner: u32,
+    pub(crate) first_attempt: u64,
+    pub(crate) last_attempt: u64,
 }
 
 impl Default for Family {
@@ -94,6 +104,28 @@ impl Family {
         };
         self.others += 1;
         Some(slot)
+    }
+
+    /// True if the wait of the process in `slot` has closed a cycle of waits for locks. Each other wait
+    /// must have had an attempt since, because its owner may have released the lock before.
+    pub(crate) fn has_caused_deadlock(&self, slot: Slot) -> bool {
+        let own = &self.members[slot];
+        let Some(own_wait) = own.lock_wait else {
+            return false;
+        };
+
+        let find_wait_of_owner = |wait: &LockWait| {
+            let mut living = self.members.iter().filter(|one| one.is_alive());
+            let next = living.find(|one| one.real_id == wait.owner)?.lock_wait?;
+
+            let since = own_wait.first_attempt;
+            (next.first_attempt <= since && since < next.last_attempt).then_some(next)
+        };
+
+        let chain = core::iter::successors(Some(own_wait), find_wait_of_owner);
+        chain
+            .take(MAX_PROCESSES)
+            .any(|wait| wait.owner == own.real_id)
     }
 
     pub(crate) fn end(&mut self, slot: Slot) {

@@ -6,10 +6,11 @@ use alloc::vec::Vec;
 use crate::wire::{OWN_FOLDER, PROGRAM_FOLDER, SYSTEM_FOLDER, WORKING_FOLDER};
 
 /// A host has its own copy of these, in [`SYSTEM_FOLDER`].
-const PATHS_OF_HOST: [&[u8]; 7] = [
+const PATHS_OF_HOST: [&[u8]; 8] = [
     b"/dev/shm",
     b"/etc/hosts",
     b"/etc/hostname",
+    b"/etc/machine-id",
     b"/etc/nsswitch.conf",
     b"/etc/resolv.conf",
     b"/etc/passwd",

@@ -20,6 +20,12 @@ const TIME_OF_SLOW_READING: u64 = 1_024;
 /// About the time of a real reading, in nanoseconds.
 const TIME_OF_FAST_READING: u64 = 25;
 
+/// Any call can be part of a waiting loop, such as `stat`. Few threads make so many without a wait.
+const FREE_CALLS: u32 = 20_000;
+/// Further calls take about as long as on Linux.
+const CALLS_PER_SLEEP: u32 = 1_000;
+const SLEEP_FOR_CALLS: u64 = 4 * MILLISECOND;
+
 /// A call that a waiting loop can repeat. The value is its weight.
 #[derive(Clone, Copy)]
 pub(crate) enum Poll {
@@ -33,6 +39,7 @@ pub(crate) enum Poll {
 pub(crate) struct SpinDetector {
     weight: u32,
     sleeps: u32,
+    calls: u32,
     /// `None` unless the thread has been spinning since its last real wait.
     next_sleep: Option<u64>,
 }
@@ -42,15 +49,28 @@ impl SpinDetector {
     pub(crate) fn count(&mut self, poll: Poll) -> Option<u64> {
         self.weight += poll as u32;
         let next_limit = NEXT_LIMIT + self.sleeps * Poll::ClockReading as u32;
-        if self.weight < self.next_sleep.map_or(FIRST_LIMIT, |_| next_limit) {
-            return None;
-        }
+        let limit = self.next_sleep.map_or(FIRST_LIMIT, |_| next_limit);
 
+        (self.weight >= limit).then(|| self.take_sleep())
+    }
+
+    /// Returns the time for which a thread must sleep that is known to spin.
+    pub(crate) fn take_sleep(&mut self) -> u64 {
         let sleep = self.next_sleep.unwrap_or(MIN_SLEEP);
         self.weight = 0;
         self.sleeps = (self.sleeps + 1) % VARIANTS_OF_LIMIT;
         self.next_sleep = Some(MAX_SLEEP.min(2 * sleep));
-        Some(sleep)
+        sleep
+    }
+
+    /// Returns the time for which the thread must now sleep.
+    pub(crate) fn count_call(&mut self) -> Option<u64> {
+        self.calls += 1;
+
+        (self.calls == FREE_CALLS + CALLS_PER_SLEEP).then(|| {
+            self.calls = FREE_CALLS;
+            SLEEP_FOR_CALLS
+        })
     }
 
     pub(crate) fn find_time_of_reading(&self) -> u64 {
@@ -65,6 +85,7 @@ impl SpinDetector {
     /// The thread has read or written a message.
     pub(crate) fn on_progress(&mut self) {
         self.weight = 0;
+        self.calls = 0;
         self.next_sleep = self.next_sleep.and(Some(MIN_SLEEP));
     }
 

@@ -102,6 +102,7 @@ pub(crate) const FILES: &[(&str, Content)] = &[
     ("/proc/sys/kernel/threads-max", Fixed("65536\n")),
     ("/proc/sys/net/core/somaxconn", Fixed("4096\n")),
     ("/proc/sys/net/ipv4/ip_local_port_range", Fixed("32768\t60999\n")),
+    ("/proc/sys/net/ipv4/ip_unprivileged_port_start", Fixed("0\n")),
     ("/proc/sys/vm/max_map_count", Fixed("65530\n")),
     // No `fork` fails for lack of memory.
     ("/proc/sys/vm/overcommit_memory", Fixed("1\n")),

@@ -428,14 +428,13 @@ fn reveal_control(given: &[u8]) -> Result<Vec<u8>> {
 
 /// A simulated socket must stay open while it is on its way (`man 7 unix`).
 fn finish_send(process: &mut Process, control: &[u8], receiver: &[u8]) {
-    let mut sockets = Vec::new();
     for descriptor in list_passed_descriptors(control) {
-        if let Ok(Kind::Socket(id)) = process.find_kind(descriptor) {
-            sockets.push(id);
+        if let Ok(Kind::Socket(socket)) = process.find_kind(descriptor)
+            && let Ok(status) = kernel::get_file_status(descriptor)
+        {
+            let inode = status.inode;
+            process.announce(Request::PassSocket { socket, inode });
         }
-    }
-    if !sockets.is_empty() {
-        process.announce(Request::PassSockets { sockets });
     }
 
     if !receiver.is_empty() {

@@ -9,7 +9,7 @@ use super::{
     AF_INET, Direction, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, OptionName, Outgoing, SOCK_STREAM,
     addresses, read_family,
 };
-use crate::denials::deny;
+use crate::denials::{deny, log_failure};
 use crate::descriptors::Kind;
 use crate::kernel::{self, Errno, Received, Result};
 use crate::link;
@@ -154,16 +154,32 @@ impl NetworkSocket {
     }
 
     pub(super) fn set_option(self, (level, name): OptionName, value: &[u8]) -> Result {
+        const IP: u32 = 0;
+        const SOCKET: u32 = 1;
         const IPV6: u32 = 41;
-        /// `IPV6_RECVPKTINFO`, `IPV6_RECVHOPLIMIT` and `IPV6_RECVTCLASS`.
-        const CONTROL_MESSAGES: [u32; 3] = [49, 51, 66];
 
         let turns_on = value.iter().any(|byte| *byte != 0);
-        if level == IPV6 && CONTROL_MESSAGES.contains(&name) && turns_on {
-            return deny(
-                format_args!("to get control messages of IPv6"),
-                Errno::NOPROTOOPT,
-            );
+        match (level, name) {
+            _ if !turns_on => {}
+            // `IPV6_RECVPKTINFO`, `IPV6_RECVHOPLIMIT` and `IPV6_RECVTCLASS`.
+            (IPV6, 49 | 51 | 66) => {
+                return deny(
+                    format_args!("to get control messages of IPv6"),
+                    Errno::NOPROTOOPT,
+                );
+            }
+            // `IP_PKTINFO`, `IP_RECVTTL`, `IP_RECVTOS`, `IP_RECVORIGDSTADDR` and the timestamps.
+            (IP, 8 | 12 | 13 | 20) | (SOCKET, 29 | 35 | 37) => {
+                return deny(
+                    format_args!("to get control messages of IP"),
+                    Errno::NOPROTOOPT,
+                );
+            }
+            // `IP_RECVERR` and `IPV6_RECVERR`. The C library could ask no name server after an error.
+            (IP, 11) | (IPV6, 25) => {
+                log_failure(format_args!("to get a queue of errors of a socket"))
+            }
+            _ => {}
         }
 
         let value = value.to_vec();
@@ -191,6 +207,15 @@ impl NetworkSocket {
 
     /// A datagram never waits for room.
     fn send_datagram(self, outgoing: &Outgoing<'_>) -> Result {
+        const MSG_MORE: usize = 0x8000;
+
+        if outgoing.flags & MSG_MORE != 0 {
+            return deny(
+                format_args!("to join datagrams with `MSG_MORE`"),
+                Errno::OPNOTSUPP,
+            );
+        }
+
         let bytes = outgoing.bytes[..outgoing.bytes.len().min(MAX_BYTES_PER_REQUEST)].to_vec();
         let sent = match outgoing.receiver {
             [] => SocketRequest::Send { bytes },
@@ -274,13 +299,14 @@ impl NetworkSocket {
 
         let deadline = self.find_deadline(Direction::Input);
         let peeks = flags & MSG_PEEK != 0;
+        let low_water = self.read_low_water();
         let mut bytes = Vec::new();
 
         loop {
             let limit = limit - bytes.len();
             let result = match self.read_events() {
                 // The socket is connected, and has nothing to read.
-                WRITABLE => Err(Errno::AGAIN),
+                WRITABLE if low_water == 1 => Err(Errno::AGAIN),
                 _ => request(self.id, SocketRequest::Receive { limit, peeks }),
             };
 
@@ -290,7 +316,8 @@ impl NetworkSocket {
                     let is_complete = reply.bytes.is_empty() || reply.bytes.len() == limit;
                     bytes.extend(reply.bytes);
 
-                    if is_complete || peeks || flags & MSG_WAITALL == 0 {
+                    let is_enough = flags & MSG_WAITALL == 0 && bytes.len() >= low_water;
+                    if is_complete || peeks || is_enough {
                         return Ok(bytes);
                     }
                     None
@@ -305,6 +332,17 @@ impl NetworkSocket {
             }
             error.map_or(Ok(()), Err)?;
         }
+    }
+
+    /// Returns the number of bytes for which a blocking read waits.
+    fn read_low_water(self) -> usize {
+        const SO_RCVLOWAT: OptionName = (1, 18);
+
+        let state = with(|process| process.descriptors.sockets.get(&self.id).copied());
+        let value = state
+            .filter(|state| state.has_low_water)
+            .and_then(|_| self.get_option(SO_RCVLOWAT).ok()?.first_chunk().copied());
+        value.map_or(1, |value| u32::from_le_bytes(value) as usize)
     }
 
     /// Returns false if only the simulator knows the result.
