@@ -11,6 +11,12 @@ from pathlib import Path
 assert Path("/proc/cpuinfo").read_text().count("processor") == os.cpu_count()
 assert "MemTotal:" in Path("/proc/meminfo").read_text()
 assert len(Path("/proc/self/statm").read_text().split()) == 7
+
+# Each descriptor of such a file has its own position, also after an earlier one has been closed.
+for _ in range(2):
+    with open("/proc/meminfo", "rb", 0) as first, open("/proc/meminfo", "rb", 0) as second:
+        assert first.read(3) == second.read(3) == b"Mem"
+
 assert os.readlink("/proc/self") == str(os.getpid())
 
 assert os.getuid() != 0 and pwd.getpwuid(os.getuid()).pw_dir == os.getcwd()

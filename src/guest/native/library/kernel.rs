@@ -153,6 +153,8 @@ integer_calls! {
     fn close(descriptor: i32) = close[descriptor];
     fn close_range(first: u32, last: u32, flags: u32) = close_range[first, last, flags];
     fn duplicate(from: i32, to: i32) = dup2[from, to];
+    /// `F_DUPFD` or `F_DUPFD_CLOEXEC`.
+    fn duplicate_to_lowest(from: i32, closes_at_exec: bool) = fcntl[from, if closes_at_exec { 1_030 } else { 0 }, 0];
     fn get_descriptor_flags(descriptor: i32) = fcntl[descriptor, 1];
     fn get_status_flags(descriptor: i32) = fcntl[descriptor, 3];
     fn set_status_flags(descriptor: i32, flags: usize) = fcntl[descriptor, 4, flags];

@@ -14,8 +14,10 @@ use crate::wire::{self, FileRequest, Reply, Request, SocketId};
 /// The descriptors of the library. The program cannot use or close them.
 pub(crate) const RESERVED: RangeInclusive<i32> = FIRST_SPARE..=LIBRARY_FILE;
 /// Each keeps a file open for the threads that wait on it, after the program has closed its descriptor.
-pub(crate) const SPARES: Range<i32> = FIRST_SPARE..FIRST_ANCHOR;
+pub(crate) const SPARES: Range<i32> = FIRST_SPARE..LAST_SYSTEM_FILE;
 const FIRST_SPARE: i32 = 997;
+/// A copy of the file of `/proc` or `/sys` that the process has opened last.
+pub(crate) const LAST_SYSTEM_FILE: i32 = 1_012;
 /// The three folders of `Anchor`.
 pub(crate) const FIRST_ANCHOR: i32 = 1_013;
 /// Another process returns the baton to the first one through this event descriptor.

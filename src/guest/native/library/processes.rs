@@ -91,6 +91,7 @@ fn start_child(
         let slot = process.node.family.add_child(id).ok_or(Errno::AGAIN)?;
         process.node.family.members[slot].holds_parent = holds_parent;
 
+        process.last_system_file = None;
         for set in process.descriptors.epoll_sets.values_mut() {
             set.shared_version.get_or_insert(0);
         }

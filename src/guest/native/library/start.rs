@@ -205,7 +205,7 @@ fn inherit(process: &mut Process, legacy: Legacy) {
 
     // The parent of `vfork` goes on, and `execve` has ended the threads that waited.
     process.member().holds_parent = false;
-    for spare in link::SPARES {
+    for spare in link::SPARES.chain([link::LAST_SYSTEM_FILE]) {
         process.free_spare(spare);
     }
 }

@@ -21,6 +21,7 @@ use crate::model::scheduler::{Scheduler, ThreadId};
 use crate::model::signals::PendingSignals;
 use crate::model::timers::Timers;
 use crate::processes::BorrowedStack;
+use crate::system_files::LastSystemFile;
 use crate::threads::Threads;
 use crate::wire::calls::numbers;
 use crate::wire::{self, Field, Identity, Inode, Settings, Slot, declare_structs};
@@ -50,6 +51,8 @@ pub(crate) struct Process {
     pub(crate) real_anchors: Vec<Vec<u8>>,
     /// The replies to `Describe` for the folders that the host cannot change.
     pub(crate) read_only_folders: BTreeMap<Identity, Inode>,
+    /// `None` once another process may have a copy.
+    pub(crate) last_system_file: Option<LastSystemFile>,
     /// The signals for any thread.
     pub(crate) pending_signals: PendingSignals,
     /// The processor time of all threads.
@@ -140,6 +143,7 @@ impl Process {
             heritage: Heritage::default(),
             real_anchors: Vec::new(),
             read_only_folders: BTreeMap::new(),
+            last_system_file: None,
             pending_signals: PendingSignals::default(),
             busy_time: 0,
             borrowed_stack: None,

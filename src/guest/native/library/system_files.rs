@@ -4,12 +4,15 @@
 
 use alloc::ffi::CString;
 use alloc::format;
+use alloc::rc::{Rc, Weak};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ffi::CStr;
 
-use crate::kernel::{self, AT_FDCWD, O_CLOEXEC, O_CREAT, Result};
+use crate::descriptors::{Kind, OpenFile};
+use crate::kernel::{self, ACCESS_MODE, AT_FDCWD, O_CLOEXEC, O_CREAT, Result, SEEK_SET};
 use crate::limits::OPEN_FILES;
+use crate::link::LAST_SYSTEM_FILE;
 use crate::model::clock::ClockKind;
 use crate::model::family::Member;
 use crate::model::paths::remove_folder;
@@ -38,6 +41,15 @@ pub(crate) enum SystemFile {
     },
     /// In `path`, `/proc/self` stands for `process`.
     Simulated { path: Vec<u8>, process: ThreadId },
+}
+
+/// The file behind [`LAST_SYSTEM_FILE`]. Redis reads `/proc/self/stat` ten times a second, and a new file
+/// each time would cost it a tenth more.
+pub(crate) struct LastSystemFile {
+    text: Vec<u8>,
+    kind: Kind,
+    /// While the program has this copy, a further one would share its position.
+    copy: Weak<OpenFile>,
 }
 
 impl SystemFile {
@@ -134,8 +146,7 @@ impl SystemFile {
             None => return None,
         };
 
-        let file = kernel::create_memory_file(flags & O_CLOEXEC != 0);
-        Some(file.and_then(|file| kernel::write_at(file, &text, 0).map(|_| file)))
+        Some(with(|process| process.open_text(text, flags)))
     }
 }
 
@@ -167,6 +178,33 @@ fn read_real_file(path: &CStr) -> Option<Vec<u8>> {
 }
 
 impl Process {
+    fn open_text(&mut self, text: Vec<u8>, flags: usize) -> Result<i32> {
+        let closes_at_exec = flags & O_CLOEXEC != 0;
+        let only_reads = flags & ACCESS_MODE == 0;
+        let is_reusable = |last: &LastSystemFile| {
+            only_reads && last.copy.strong_count() == 0 && last.text == text
+        };
+
+        let descriptor;
+        if let Some(last) = self.last_system_file.take().filter(is_reusable) {
+            kernel::seek(LAST_SYSTEM_FILE, 0, SEEK_SET)?;
+            descriptor = kernel::duplicate_to_lowest(LAST_SYSTEM_FILE, closes_at_exec)? as i32;
+            self.add_descriptor(descriptor, last.kind);
+        } else {
+            descriptor = kernel::create_memory_file(closes_at_exec)?;
+            kernel::write_at(descriptor, &text, 0)?;
+            kernel::duplicate(descriptor, LAST_SYSTEM_FILE)?;
+        }
+
+        let file = self.find_open_file(descriptor)?;
+        self.last_system_file = only_reads.then(|| LastSystemFile {
+            text,
+            kind: file.kind,
+            copy: Rc::downgrade(&file),
+        });
+        Ok(descriptor)
+    }
+
     fn find_process(&mut self, id: ThreadId) -> Option<Member> {
         let relative = self.node.family.find(id).copied();
         relative.or_else(|| self.list_processes().into_iter().find(|one| one.id == id))

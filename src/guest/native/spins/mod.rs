@@ -31,9 +31,9 @@ use search::stop_spinning_thread;
 const MAX_PATIENCE: Duration = Duration::from_millis(50);
 /// A thread that has spun will soon do so again.
 const MIN_PATIENCE: Duration = Duration::from_millis(1);
-/// A step takes 10 to 20 µs, and the silence doubles between two searches. So searches add at most a
+/// A step takes up to 50 µs, and the silence doubles between two searches. So searches add at most a
 /// tenth to a long computation.
-const SILENCE_PER_STEP: Duration = Duration::from_micros(400);
+const SILENCE_PER_STEP: Duration = Duration::from_millis(1);
 
 /// Decides when to search, and for how many steps.
 pub(in crate::guest) struct SpinWatch {

@@ -7,8 +7,8 @@ use super::cycle::count_steps_to_stop;
 use super::instruction::{Code, Effect, RSP, Registers, find_effect};
 use super::tracee::Tracee;
 
-/// These take about a second, and suffice for a loop of half as many instructions.
-const MAX_STEPS: usize = 1 << 16;
+/// These take a second or two, and suffice for a loop of half as many instructions.
+const MAX_STEPS: usize = 1 << 15;
 
 /// What a thread is about to compute with.
 ///

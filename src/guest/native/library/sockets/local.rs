@@ -429,6 +429,8 @@ fn reveal_control(given: &[u8]) -> Result<Vec<u8>> {
 /// A simulated socket must stay open while it is on its way (`man 7 unix`).
 fn finish_send(process: &mut Process, control: &[u8], receiver: &[u8]) {
     for descriptor in list_passed_descriptors(control) {
+        process.last_system_file = None;
+
         if let Ok(Kind::Socket(socket)) = process.find_kind(descriptor)
             && let Ok(status) = kernel::get_file_status(descriptor)
         {
