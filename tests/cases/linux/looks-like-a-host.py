@@ -23,7 +23,7 @@ assert os.getuid() != 0 and pwd.getpwuid(os.getuid()).pw_dir == os.getcwd()
 assert os.stat(".").st_uid == os.getuid() == ctypes.CDLL(None).getauxval(11)
 
 # No way leads to the values of the real machine.
-assert Path("/proc/self/root/proc/meminfo").read_text() == Path("/proc/meminfo").read_text()
+assert Path("/proc/self/root", "proc/meminfo").read_text() == Path("/proc/meminfo").read_text()
 assert os.readlink(f"/proc/self/fd/{os.open('/proc/self/fd', os.O_RDONLY)}") == "/proc/self/fd"
 assert int(Path("/etc/machine-id").read_text(), 16) == 0x0A010001
 
