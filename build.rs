@@ -1,5 +1,5 @@
 //! Makes what the program embeds, so that an installed one needs no other file: the shipped scenarios,
-//! and the library of the native runner.
+//! and the library and the carrier of the native runner.
 #![expect(
     clippy::disallowed_methods,
     reason = "reads what cargo says and writes what the program includes"
@@ -15,9 +15,10 @@ const HOME: &str = "scenarios";
 const LIBRARY: &str = "src/guest/native/library";
 /// The library and the simulator both compile this folder.
 const WIRE: &str = "src/guest/wire";
+const CARRIER: &str = "src/guest/native/carrier.rs";
 const NATIVE_TARGET: &str = "x86_64-unknown-linux-gnu";
 /// The address space that the library takes in a program. Another size changes the runs of servers.
-const LIBRARY_BYTES: u64 = 512 << 10;
+const LIBRARY_BYTES: u64 = 1 << 20;
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
@@ -27,47 +28,55 @@ fn main() -> io::Result<()> {
     let runs_programs = env::var_os("CARGO_FEATURE_PROGRAM").is_some();
     if runs_programs && env::var("TARGET").is_ok_and(|target| target == NATIVE_TARGET) {
         compile_library(&out)?;
+        compile_carrier(&out)?;
         println!("cargo::rustc-cfg=native_runner");
     }
 
     pack_scenarios(&out)
 }
 
-/// The flags do not follow the profile, so that a seed gives the same run in every build.
 fn compile_library(out: &Path) -> io::Result<()> {
     println!("cargo::rerun-if-changed={LIBRARY}");
     println!("cargo::rerun-if-changed={WIRE}");
 
-    let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets it"));
-    rustc.arg(format!("{LIBRARY}/lib.rs"));
-    rustc.args([
+    let flags = [
         "--crate-name=atropos_native",
         "--crate-type=cdylib",
-        "--edition=2024",
-    ]);
+        // A backtrace can begin in a hook of the library.
+        "-Cforce-unwind-tables=yes",
+        "-Cstrip=debuginfo",
+        "-Clink-arg=-Wl,-z,initfirst",
+    ];
+
+    let library = out.join("native.so");
+    compile(&format!("{LIBRARY}/lib.rs"), &flags, &library)?;
+    pad_library(&library)
+}
+
+fn compile_carrier(out: &Path) -> io::Result<()> {
+    println!("cargo::rerun-if-changed={CARRIER}");
+    compile(CARRIER, &["-Cstrip=symbols"], &out.join("carrier"))
+}
+
+/// The flags do not follow the profile, so that a seed gives the same run in every build.
+fn compile(source: &str, flags: &[&str], target: &Path) -> io::Result<()> {
+    let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets it"));
+    rustc.arg(source).args(flags).arg("-o").arg(target);
+    rustc.args(["--edition=2024", "--target", NATIVE_TARGET]);
     rustc.args([
-        // This leaves room in `LIBRARY_BYTES`, and costs a run less than 1 %.
-        "-Copt-level=s",
+        "-Copt-level=2",
         "-Clto",
         "-Ccodegen-units=1",
         "-Cpanic=abort",
     ]);
-    // `pthread_cancel` and backtraces unwind through the frames of the library.
-    rustc.args(["-Cforce-unwind-tables=yes", "-Cstrip=debuginfo"]);
-    rustc.args(["-Clink-arg=-Wl,-z,initfirst", "--target", NATIVE_TARGET]);
-
-    let library = out.join("native.so");
-    rustc.arg("-o").arg(&library);
 
     if let Ok(linker) = env::var("RUSTC_LINKER") {
         rustc.arg(format!("-Clinker={linker}"));
     }
 
     match rustc.status()?.success() {
-        true => pad_library(&library),
-        false => Err(io::Error::other(
-            "the library of the native runner does not compile",
-        )),
+        true => Ok(()),
+        false => Err(io::Error::other(format!("`{source}` does not compile"))),
     }
 }
 

@@ -20,7 +20,7 @@ use super::native::{Greeting, SpinWatch};
 use super::process_group::{End, Pipes, ProcessGroup};
 use super::scratch::ScratchFolder;
 use super::usage::{MemoryShare, measure_processor_time};
-use super::{Guest, GuestFailure, Output, Turn};
+use super::{Guest, GuestFailure, Output, Turn, wire};
 use crate::base::SimDuration;
 
 /// The time after which a waiting turn looks for an interrupt.
@@ -87,6 +87,8 @@ struct Allowance {
 /// A pipe from the child, with the bytes that are not yet taken as lines.
 struct Inbound {
     pipe: PipeReader,
+    /// True if the library of the native runner writes to the pipe.
+    has_requests: bool,
     chunk: Vec<u8>,
     bytes: Vec<u8>,
     /// `bytes[..line_start]` are taken, and `bytes[line_start..searched]` has no line break.
@@ -147,8 +149,8 @@ impl ChildGuest {
         Ok(ChildGuest {
             process,
             stdin: pipes.stdin,
-            stdout: Inbound::new(pipes.stdout),
-            stderr: Inbound::new(pipes.stderr),
+            stdout: Inbound::new(pipes.stdout, matches!(launch.kind, LaunchKind::Native(..))),
+            stderr: Inbound::new(pipes.stderr, false),
             unsent,
             native: match launch.kind {
                 LaunchKind::Native(greeting, kernel) => Some((greeting, kernel)),
@@ -454,9 +456,10 @@ impl Deadline {
 }
 
 impl Inbound {
-    fn new(pipe: PipeReader) -> Self {
+    fn new(pipe: PipeReader, has_requests: bool) -> Self {
         Inbound {
             pipe,
+            has_requests,
             chunk: vec![0; CHUNK_BYTES],
             bytes: Vec::new(),
             line_start: 0,
@@ -482,13 +485,19 @@ impl Inbound {
     }
 
     fn take_line(&mut self) -> Option<&[u8]> {
-        let rest = &self.bytes[self.searched..];
-        let Some(offset) = rest.iter().position(|byte| *byte == b'\n') else {
+        let rest = &self.bytes[self.line_start..];
+        let searched = self.searched - self.line_start;
+
+        let size = match self.has_requests {
+            true => wire::find_end_of_line(rest, searched),
+            false => (searched..rest.len()).find(|index| rest[*index] == b'\n'),
+        };
+        let Some(size) = size else {
             self.searched = self.bytes.len();
             return None;
         };
 
-        let end = self.searched + offset;
+        let end = self.line_start + size;
         let line = &self.bytes[self.line_start..end];
 
         self.line_start = end + 1;

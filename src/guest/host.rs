@@ -120,6 +120,7 @@ impl Host {
         self.settings.monotonic_offset = uptime.as_ns().wrapping_sub(self.time.steady.as_ns());
 
         self.access(|devices| devices.sockets.reboot());
+        self.kernel.borrow_mut().forget_segments();
         empty_shared_memory(&mut self.kernel.borrow_mut())
     }
 

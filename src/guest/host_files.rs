@@ -39,9 +39,10 @@ pub(super) fn write_system_files(
             "machine-id",
             format!("{:032x}\n", find_ip_address(own).to_bits()),
         ),
+        // The C library knows at once that a name does not exist. Go can ask a resolver of the program.
         (
             "nsswitch.conf",
-            "passwd: files\ngroup: files\nhosts: files\n".to_owned(),
+            "passwd: files\ngroup: files\nhosts: files [NOTFOUND=return] dns\n".to_owned(),
         ),
         ("resolv.conf", String::new()),
         ("passwd", users),

@@ -30,8 +30,10 @@ const NATIVE_MAGICS: [&[u8]; 4] = [
 /// These run JavaScript, but the runner for Node.js does not fit them.
 const OTHER_JAVASCRIPT_RUNTIMES: [&str; 2] = ["deno", "bun"];
 
-pub(super) const BUILD_GO: &str =
-    "build a Go program with `GOOS=wasip1 GOARCH=wasm go build -o node.wasm`";
+#[cfg(native_runner)]
+const BUILD_GO: &str = "build it with `go build -o node`, and name the executable";
+#[cfg(not(native_runner))]
+const BUILD_GO: &str = "build it with `GOOS=wasip1 GOARCH=wasm go build -o node.wasm`";
 #[cfg(all(unix, not(native_runner)))]
 pub(super) const NO_NATIVE_RUNNER: &str = "executables and other scripts run only on x86-64 Linux with \
     glibc; here, use Python, JavaScript, WebAssembly or the lock-step protocol";

@@ -201,7 +201,7 @@ impl TraceLine {
             Durable { node, writes } => (
                 "durable",
                 node.to_string(),
-                pluralize(writes, "write", "writes"),
+                format!("the result of {}", pluralize(writes, "write", "writes")),
             ),
             Moment { node, peer, name } => {
                 let peer = peer.map_or_else(String::new, |peer| format!(", with {peer}"));

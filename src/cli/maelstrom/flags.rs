@@ -26,7 +26,7 @@ Examples:
   atropos maelstrom test -w broadcast --bin target/debug/node --nemesis partition --seeds 0..20
   atropos maelstrom test -w lin-kv --bin raft.wasm --concurrency 2n -- --flag-of-the-program
 
-Build a Go program with `GOOS=wasip1 GOARCH=wasm go build -o node.wasm`.")]
+Build a Go program with `go build`, or outside Linux with `GOOS=wasip1 GOARCH=wasm go build`.")]
 pub(super) struct TestFlags {
     /// Run this workload
     #[arg(short, long, value_name = "NAME", default_value = "lin-kv")]

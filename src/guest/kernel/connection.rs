@@ -4,6 +4,7 @@
 //! (`include/net/tcp.h`).
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use super::options::{self, Options};
 use super::segment::{Body, Segment, Stream};
@@ -382,7 +383,7 @@ impl Connection {
         let end = offset + count as u64;
 
         stream.offset = offset;
-        stream.bytes = output.bytes.range(start..start + count).copied().collect();
+        stream.bytes = copy_range(&output.bytes, start..start + count).into();
         stream.is_last = output.has_ended && end == output.written;
         output.sent = output.sent.max(end + u64::from(stream.is_last));
 
@@ -503,4 +504,14 @@ impl Receiver {
         self.received += new.len() as u64 + u64::from(stream.is_last);
         self.has_ended = stream.is_last;
     }
+}
+
+/// An iterator would copy each byte by itself.
+pub(super) fn copy_range(bytes: &VecDeque<u8>, range: Range<usize>) -> Vec<u8> {
+    let (front, back) = bytes.as_slices();
+    let [start, end] = [range.start, range.end];
+
+    let of_front = &front[start.min(front.len())..end.min(front.len())];
+    let of_back = &back[start.saturating_sub(front.len())..end.saturating_sub(front.len())];
+    [of_front, of_back].concat()
 }

@@ -255,5 +255,9 @@ fn reserved_blocks_count_and_stay_usable() {
     assert_eq!(files.measure_room(id, 9 * MIB, 2 * MIB, 0), MIB);
 
     execute(&mut files, "unlink f");
+    files.keep_removed(&[id].into());
+    assert_eq!(files.count_free_blocks(), 0);
+
+    files.keep_removed(&[].into());
     assert_eq!(files.count_free_blocks() * 4_096, 10 * MIB);
 }

@@ -129,6 +129,7 @@ impl DatagramSockets {
             timeouts: socket.options.timeouts(),
             has_low_water: false,
             has_spare_room: false,
+            is_shared: false,
         })
     }
 

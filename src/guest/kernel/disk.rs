@@ -81,7 +81,7 @@ impl Disk {
             offset,
             bytes,
         } = &mut request
-            && let Some(id) = self.find(*file, folder)
+            && let Some(id) = self.find_with_blocks(*file, folder)
         {
             bytes.truncate(self.find_room(id, *offset, bytes.len() as u64)? as usize);
         }
@@ -104,7 +104,7 @@ impl Disk {
             } => self.files.write(find_id(file), offset, bytes),
             FileRequest::Resize { file, size } => self.files.resize(find_id(file), size),
             FileRequest::Reserve { file, offset, size } => {
-                if let Some(id) = self.find(file, folder) {
+                if let Some(id) = self.find_with_blocks(file, folder) {
                     self.reserve(id, offset, size)?;
                 }
             }
@@ -147,6 +147,29 @@ impl Disk {
         }
 
         Ok(reply)
+    }
+
+    /// The library reports no `close`. So the disk learns only on demand which removed files have ended.
+    pub(super) fn depends_on_removed_files(&self, request: &FileRequest) -> bool {
+        /// Bounds the memory. A process rarely keeps so many open.
+        const MAX_UNCHECKED: usize = 1_024;
+
+        let needed_bytes = match request {
+            FileRequest::Write { bytes, .. } => bytes.len() as u64,
+            FileRequest::Reserve { size, .. } => *size,
+            FileRequest::CheckWritable { .. } => 0,
+            FileRequest::MeasureSpace {} => u64::MAX,
+            FileRequest::Link { .. } => return self.files.removed.len() > MAX_UNCHECKED,
+            _ => return false,
+        };
+
+        let may_not_fit = needed_bytes / PAGE_BYTES + 2 > self.files.count_free_blocks();
+        may_not_fit && !self.files.removed.is_empty()
+    }
+
+    pub(super) fn keep_removed_files(&mut self, open: &[Identity], folder: &OwnFolder) {
+        let open = open.iter().filter_map(|file| folder.find(*file));
+        self.files.keep_removed(&open.collect());
     }
 
     pub(super) fn end_processes(&mut self, has_ended: impl Fn(Caller) -> bool) {
@@ -279,6 +302,12 @@ impl Disk {
             .filter(|id| self.files.files.contains_key(id))
     }
 
+    /// Also finds a file that only a descriptor keeps.
+    fn find_with_blocks(&self, file: Identity, folder: &OwnFolder) -> Option<FileId> {
+        let id = folder.find(file)?;
+        (self.files.files.contains_key(&id) || self.files.removed.contains_key(&id)).then_some(id)
+    }
+
     /// Returns the device of the file.
     fn check_writable(
         &mut self,
@@ -339,7 +368,7 @@ impl Disk {
         }
     }
 
-    fn count_free_blocks(&self) -> u64 {
+    pub(super) fn count_free_blocks(&self) -> u64 {
         match self.is_full {
             true => 0,
             false => self.files.count_free_blocks(),
@@ -369,8 +398,10 @@ impl Disk {
     }
 
     fn report_no_space(&mut self, id: FileId) -> Errno {
-        self.events
-            .push(DiskEvent::NoSpace(self.files.files[&id].path.clone()));
+        let file = self.files.files.get(&id);
+        let path = file.map_or("a removed file", |file| &file.path);
+
+        self.events.push(DiskEvent::NoSpace(path.to_owned()));
         Errno::NOSPC
     }
 

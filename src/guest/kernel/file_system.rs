@@ -59,6 +59,8 @@ pub(super) struct FileSystem {
 
     /// The sum of the blocks of all files.
     used_blocks: u64,
+    /// The blocks of the files without a name, until it is known that no process has them open.
+    pub(super) removed: BTreeMap<FileId, Blocks>,
     /// Contains all files with unsynced edits.
     dirty_files: BTreeSet<FileId>,
     /// The file of each edit that ext4 has not yet written by itself, the oldest first.
@@ -77,7 +79,7 @@ pub(super) struct File {
     pub(super) link: Vec<u8>,
     /// The size that programs see.
     pub(super) size: u64,
-    /// A file without a name has none.
+    /// Those of a file without a name are in `removed`.
     blocks: Blocks,
     /// The number of names that programs see, and of those that a crash can bring back.
     links: u64,
@@ -134,6 +136,7 @@ impl FileSystem {
             journal: VecDeque::new(),
             last_change: 0,
             used_blocks: 0,
+            removed: BTreeMap::new(),
             dirty_files: BTreeSet::new(),
             expiring: VecDeque::new(),
             #[cfg(test)]
@@ -148,13 +151,24 @@ impl FileSystem {
 
     /// Returns how many of `size` bytes at `offset` fit if the disk has `free` blocks.
     pub(super) fn measure_room(&self, id: FileId, offset: u64, size: u64, free: u64) -> u64 {
-        let blocks = &self.files[&id].blocks;
+        let blocks = self.removed.get(&id);
+        let blocks = blocks.unwrap_or_else(|| &self.files[&id].blocks);
         let end = blocks.find_end_of_room(find_pages(offset, size), free);
         (end * PAGE_BYTES).saturating_sub(offset).min(size)
     }
 
     pub(super) fn allocate(&mut self, id: FileId, offset: u64, size: u64) {
         self.change_blocks(id, |blocks| blocks.add(find_pages(offset, size)));
+    }
+
+    /// Frees the blocks of all other files without a name.
+    pub(super) fn keep_removed(&mut self, open: &BTreeSet<FileId>) {
+        self.removed.retain(|id, blocks| {
+            if !open.contains(id) {
+                self.used_blocks -= blocks.count();
+            }
+            open.contains(id)
+        });
     }
 
     /// Gives each name its file, or removes it. All folders and files exist in `files`.
@@ -200,7 +214,15 @@ impl FileSystem {
             let file = self.get(id);
             file.links -= 1;
             file.last_change = number;
-            self.change_blocks(id, |_| {});
+
+            if file.links == 0 {
+                let blocks = std::mem::take(&mut file.blocks);
+                self.removed.insert(id, blocks);
+            }
+        }
+
+        for id in names.iter().filter_map(|(_, id)| *id) {
+            self.follow_rename(id);
         }
 
         self.add_step(Step {
@@ -213,6 +235,8 @@ impl FileSystem {
 
     pub(super) fn write(&mut self, id: FileId, offset: u64, bytes: Vec<u8>) {
         let size = bytes.len() as u64;
+        self.allocate(id, offset, size);
+
         let Some(file) = self.files.get_mut(&id).filter(|_| size > 0) else {
             return;
         };
@@ -226,11 +250,14 @@ impl FileSystem {
         for (offset, bytes) in writes.into_iter().chain([(offset, bytes)]) {
             self.edit(id, Edit::Write { offset, bytes });
         }
-        self.allocate(id, offset, size);
         self.write_back();
     }
 
     pub(super) fn resize(&mut self, id: FileId, size: u64) {
+        if self.files.get(&id).is_none_or(|file| size <= file.size) {
+            self.change_blocks(id, |blocks| blocks.truncate(size.div_ceil(PAGE_BYTES)));
+        }
+
         let Some(file) = self.files.get_mut(&id) else {
             return;
         };
@@ -241,9 +268,6 @@ impl FileSystem {
             !bytes.is_empty()
         });
 
-        if size <= old_size {
-            self.change_blocks(id, |blocks| blocks.truncate(size.div_ceil(PAGE_BYTES)));
-        }
         if size != old_size {
             self.edit(id, Edit::Resize(size));
             self.get(id).last_needed_change = self.add_flush(id);
@@ -371,6 +395,7 @@ impl FileSystem {
         self.names = self.stored_names.clone();
         self.dirty_files.clear();
         self.expiring.clear();
+        self.removed.clear();
         self.used_blocks = 0;
 
         for file in self.files.values_mut() {
@@ -394,6 +419,27 @@ impl FileSystem {
                 }
             }
             self.used_blocks += file.blocks.count();
+        }
+    }
+
+    /// The files below a folder get its new path.
+    fn follow_rename(&mut self, folder: FileId) {
+        let mut folders = vec![folder];
+
+        while let Some(folder) = folders.pop() {
+            let entries = self
+                .names
+                .range((folder, Vec::new())..(folder + 1, Vec::new()));
+
+            for ((_, name), id) in entries {
+                let path = format!(
+                    "{}/{}",
+                    self.files[&folder].path,
+                    String::from_utf8_lossy(name)
+                );
+                self.files.get_mut(id).expect("a name has a file").path = path;
+                folders.push(*id);
+            }
         }
     }
 
@@ -432,18 +478,15 @@ impl FileSystem {
         }
     }
 
-    /// A file without a name loses its blocks.
     fn change_blocks(&mut self, id: FileId, change: impl FnOnce(&mut Blocks)) {
-        let Some(file) = self.files.get_mut(&id) else {
+        let of_file = self.files.get_mut(&id).map(|file| &mut file.blocks);
+        let Some(blocks) = self.removed.get_mut(&id).or(of_file) else {
             return;
         };
 
-        self.used_blocks -= file.blocks.count();
-        match file.links {
-            0 => file.blocks.truncate(0),
-            _ => change(&mut file.blocks),
-        }
-        self.used_blocks += file.blocks.count();
+        self.used_blocks -= blocks.count();
+        change(blocks);
+        self.used_blocks += blocks.count();
     }
 
     /// Returns the number of the step.

@@ -6,7 +6,7 @@
 //!   `mappings` lists the files that change without a call. `disk` connects them with the `syncs`.
 //! * `sockets` has the calls of TCP, `connection` the protocol, and `segment` its messages. `datagrams`
 //!   has UDP, and the sockets of `netlink`. `socket_table` lists them for `/proc`.
-//! * `processes` lets the programs of a host signal each other.
+//! * `processes` lets the programs of a host signal each other, and `shared_memory` has their segments.
 
 mod blocks;
 mod connection;
@@ -25,6 +25,7 @@ mod processes;
 mod real_files;
 mod segment;
 mod services;
+mod shared_memory;
 mod socket;
 mod socket_table;
 mod sockets;
@@ -48,11 +49,13 @@ use processes::Processes;
 pub(super) use real_files::copy_with_holes;
 pub(crate) use segment::{Segment, find_host, find_ip_address};
 pub(crate) use services::DeadPort;
+use shared_memory::{Origin, SharedMemory};
 pub(super) use sockets::{SocketEvent, Sockets};
 pub(crate) use syncs::SyncOutcome;
 
 #[cfg(unix)]
-use super::native::explain_escape;
+use super::native::inspect_other_program;
+use super::wire::image::Image;
 use super::wire::{self, Errno, Reply, Request, Slot, SocketId, SocketState};
 use crate::base::SimTime;
 
@@ -73,6 +76,13 @@ pub(super) struct Kernel {
     processes: Processes,
     /// The programs that need a turn to learn of a change.
     uninformed: BTreeSet<ProgramIndex>,
+    /// The processes among them whose sockets have changed.
+    with_woken_sockets: BTreeSet<Caller>,
+    /// The programs among them for which another one may have changed something real.
+    with_foreign_changes: BTreeSet<ProgramIndex>,
+    /// The process of each program that takes its turns, unless that is the first one.
+    takers: BTreeMap<ProgramIndex, Slot>,
+    shared_memory: SharedMemory,
     /// The time on the steady clock at which a fault may next stop the host.
     pub(super) next_stop: Option<SimTime>,
     /// The limit of the real memory of each program.
@@ -103,14 +113,20 @@ pub(super) struct KernelLink {
 }
 
 impl KernelLink {
-    /// Appends what the first process must know before its turn.
+    /// Appends what the program must know before its turn.
     pub(super) fn begin_turn(&self, wall_ns: u64, lines: &mut Vec<u8>) {
         let mut kernel = self.kernel.borrow_mut();
         kernel.folder.wall_ns = wall_ns;
 
         if kernel.has_news(self.program) {
             kernel.uninformed.remove(&self.program);
-            let news = kernel.add_news(self.program, 0, Reply::default());
+
+            let news = Reply {
+                has_foreign_changes: kernel.with_foreign_changes.remove(&self.program),
+                ..Reply::default()
+            };
+            let taker = kernel.takers.get(&self.program).copied().unwrap_or(0);
+            let news = kernel.add_news(self.program, taker, news);
             wire::append_line(wire::REPLY, &news, lines);
         }
     }
@@ -146,14 +162,20 @@ impl KernelLink {
 
 impl Kernel {
     pub(super) fn new() -> io::Result<Self> {
+        let folder = OwnFolder::create()?;
+
         Ok(Kernel {
             steady: SimTime::ZERO,
-            folder: OwnFolder::create()?,
+            shared_memory: SharedMemory::new(folder.path()),
+            folder,
             devices: None,
             holders: BTreeMap::new(),
             passed: Vec::new(),
             processes: Processes::default(),
             uninformed: BTreeSet::new(),
+            with_woken_sockets: BTreeSet::new(),
+            with_foreign_changes: BTreeSet::new(),
+            takers: BTreeMap::new(),
             next_stop: None,
             max_memory_bytes: wire::MEMORY_BYTES,
             precedents: BTreeSet::new(),
@@ -165,16 +187,15 @@ impl Kernel {
     }
 
     pub(super) fn has_news(&mut self, program: ProgramIndex) -> bool {
-        if let Some(devices) = &mut self.devices {
-            for socket in devices.sockets.take_woken() {
-                let holders = self.holders.iter();
-                let holders = holders.filter(|(_, sockets)| sockets.contains_key(&socket));
-                self.uninformed
-                    .extend(holders.map(|((program, _), _)| *program));
-            }
-        }
+        self.collect_woken_sockets();
 
-        self.uninformed.contains(&program)
+        let mut woken = self.with_woken_sockets.iter();
+        self.uninformed.contains(&program) || woken.any(|(own, _)| *own == program)
+    }
+
+    /// The kernel has started anew.
+    pub(super) fn forget_segments(&mut self) {
+        self.shared_memory.clear();
     }
 
     pub(super) fn inform(&mut self, program: ProgramIndex) {
@@ -207,11 +228,12 @@ impl Kernel {
     /// Releases the sockets and the mappings of all processes of `program`.
     pub(super) fn end_program(&mut self, program: ProgramIndex) {
         // Another program can wait for its Unix sockets or its locks.
-        let programs = self.devices.as_ref().map_or(0, |devices| devices.programs);
-        self.uninformed.extend(0..programs);
+        self.wake_other_programs(program);
         self.uninformed.remove(&program);
 
+        self.takers.remove(&program);
         self.processes.end_program(program);
+        self.shared_memory.end_processes(|(own, _)| own == program);
 
         self.forget_passed_sockets(|passed| passed.sender == program);
 
@@ -219,6 +241,7 @@ impl Kernel {
         for process in Vec::from_iter(processes.copied()) {
             self.keep_sockets(process, &[]);
         }
+        self.with_woken_sockets.retain(|(own, _)| *own != program);
 
         if let Some(devices) = &mut self.devices {
             devices.disk.end_processes(|(own, _)| own == program);
@@ -232,6 +255,28 @@ impl Kernel {
             && let Some(open) = real_files::list_unix_sockets()
         {
             self.forget_passed_sockets(|passed| !open.contains(&passed.inode));
+        }
+    }
+
+    fn wake_other_programs(&mut self, program: ProgramIndex) {
+        let programs = self.devices.as_ref().map_or(0, |devices| devices.programs);
+
+        for other in (0..programs).filter(|other| *other != program) {
+            self.uninformed.insert(other);
+            self.with_foreign_changes.insert(other);
+        }
+    }
+
+    fn collect_woken_sockets(&mut self) {
+        let Some(devices) = &mut self.devices else {
+            return;
+        };
+
+        for socket in devices.sockets.take_woken() {
+            let holders = self.holders.iter();
+            let holders = holders.filter(|(_, sockets)| sockets.contains_key(&socket));
+            self.with_woken_sockets
+                .extend(holders.map(|(process, _)| *process));
         }
     }
 
@@ -267,12 +312,40 @@ impl Kernel {
         let caller = (program, process);
         let mut reply = Reply::default();
 
+        match &request {
+            Request::Memory {
+                caller: id,
+                request,
+            } => {
+                let seconds = self.folder.wall_ns / 1_000_000_000;
+                let origin = Origin {
+                    caller,
+                    id: *id,
+                    seconds,
+                };
+                return self.shared_memory.execute(origin, request);
+            }
+            Request::InspectExecutable { path } => {
+                let answer = match inspect_other_program(real_files::convert_name(path)) {
+                    Ok(image) => (Vec::new(), image),
+                    Err(why) => (why.into_bytes(), Image::default()),
+                };
+                return Ok(Reply::with_bytes(wire::encode(&answer)));
+            }
+            Request::Introduce { process } => self.processes.introduce(program, *process),
+            Request::AwaitLock { waiter, owner } => self.processes.await_lock(*waiter, *owner)?,
+            Request::Fork { child } => self.shared_memory.inherit(caller, (program, *child)),
+            Request::EndProcess { process, real_id } => {
+                self.processes.end(*real_id);
+                self.shared_memory
+                    .end_processes(|one| one == (program, *process));
+            }
+            _ => {}
+        }
+
         let Some(devices) = &mut self.devices else {
-            match request {
-                Request::File { request } => reply = self.folder.execute(&request),
-                Request::Introduce { process } => self.processes.introduce(program, process),
-                Request::EndProcess { real_id, .. } => self.processes.end(real_id),
-                _ => {}
+            if let Request::File { request } = request {
+                reply = self.folder.execute(&request);
             }
             return Ok(reply);
         };
@@ -280,6 +353,11 @@ impl Kernel {
         let mut new_socket = None;
         match request {
             Request::File { request } => {
+                if devices.disk.depends_on_removed_files(&request) {
+                    let processes = self.processes.list_all_real_ids();
+                    let open = real_files::list_open_files(processes, self.folder.path());
+                    devices.disk.keep_removed_files(&open, &self.folder);
+                }
                 reply = devices.disk.execute(caller, request, &mut self.folder)?;
             }
             Request::Socket { socket, request } => {
@@ -314,7 +392,6 @@ impl Kernel {
                 self.holders.insert((program, child), sockets);
                 devices.disk.mappings.inherit(caller, (program, child));
             }
-            Request::Introduce { process } => self.processes.introduce(program, process),
             Request::ListNeighbours {} => {
                 reply.bytes = wire::encode(&self.processes.list_neighbours(program));
             }
@@ -331,26 +408,23 @@ impl Kernel {
                 self.uninformed
                     .insert(self.processes.send(program, target, signal)?);
             }
-            Request::EndProcess { process, real_id } => {
+            Request::EndProcess { process, .. } => {
                 devices.disk.end_processes(|one| one == (program, process));
                 let ports = devices.sockets.list_listening_ports();
 
-                self.processes.end(real_id);
                 self.keep_sockets((program, process), &[]);
+                self.holders.remove(&(program, process));
                 if let Some(devices) = &mut self.devices {
                     devices.sockets.note_end_of_process(&ports);
                 }
             }
-            Request::CheckExecutable { path } => {
-                reply.bytes = explain_escape(real_files::convert_name(&path))
-                    .unwrap_or_default()
-                    .into();
-            }
-            Request::Refresh {} => {}
-            Request::WakeHost {} => {
-                let others = (0..devices.programs).filter(|other| *other != program);
-                self.uninformed.extend(others);
-            }
+            Request::TakeTurns {} => drop(self.takers.insert(program, process)),
+            Request::WakeHost {} => self.wake_other_programs(program),
+            Request::Memory { .. }
+            | Request::InspectExecutable { .. }
+            | Request::Introduce { .. }
+            | Request::AwaitLock { .. }
+            | Request::Refresh {} => {}
         }
 
         // No real state equals the default, so the reply has that of the new socket.
@@ -365,23 +439,39 @@ impl Kernel {
     }
 
     fn add_news(&mut self, program: ProgramIndex, process: Slot, mut reply: Reply) -> Reply {
+        self.collect_woken_sockets();
         let Some(devices) = &self.devices else {
             return reply;
         };
 
-        let sockets = self.holders.get_mut(&(program, process));
-        for (socket, known) in sockets.into_iter().flatten() {
-            let state = devices.sockets.describe(*socket);
+        let caller = (program, process);
+        let mut own = self.holders.remove(&caller).unwrap_or_default();
+
+        for (socket, known) in &mut own {
+            let state = SocketState {
+                is_shared: self.is_used(*socket),
+                ..devices.sockets.describe(*socket)
+            };
+
             if state != *known {
                 *known = state;
                 reply.states.push(state);
                 reply.previews.extend(devices.sockets.preview(*socket));
             }
         }
+        self.holders.insert(caller, own);
+
+        self.with_woken_sockets.retain(|&(own, slot)| {
+            if own == program && slot != process {
+                reply.uninformed.push(slot);
+            }
+            own != program
+        });
 
         reply.signals = self.processes.take_signals(program);
         reply.ended_syncs = devices.disk.syncs.ended;
         reply.has_failed_syncs = devices.disk.syncs.has_failures();
+        reply.spare_pages = devices.disk.count_free_blocks();
         reply.next_stop = self.next_stop.map_or(0, SimTime::as_ns);
         reply
     }
@@ -402,16 +492,20 @@ impl Kernel {
 
     /// A socket closes when no process holds it any longer, and no message carries it.
     fn close_if_unused(&mut self, socket: SocketId) {
-        let is_used = self.holders.values().any(|held| held.contains_key(&socket))
-            || self.passed.iter().any(|passed| passed.id == socket);
-
-        if !is_used && let Some(devices) = &mut self.devices {
+        if !self.is_used(socket)
+            && let Some(devices) = &mut self.devices
+        {
             devices.sockets.close(socket, self.steady);
         }
+    }
+
+    fn is_used(&self, socket: SocketId) -> bool {
+        self.holders.values().any(|held| held.contains_key(&socket))
+            || self.passed.iter().any(|passed| passed.id == socket)
     }
 }
 
 #[cfg(not(unix))]
-fn explain_escape(_: &Path) -> Option<String> {
-    None
+fn inspect_other_program(_: &Path) -> Result<Image, String> {
+    Ok(Image::default())
 }

@@ -1,5 +1,7 @@
 //! Answers the requests of netlink through which programs list the interfaces (`man 7 rtnetlink`).
 
+use std::net::Ipv6Addr;
+
 use crate::guest::wire::Errno;
 use crate::guest::wire::interfaces::{Interface, list_interfaces};
 
@@ -16,6 +18,12 @@ const GET_ROUTE: u16 = 26;
 
 const HAS_SEVERAL_PARTS: u16 = 2;
 const AF_INET: u8 = 2;
+const AF_INET6: u8 = 10;
+
+// The attributes and the flags of an address.
+const ADDRESS: u16 = 1;
+const IS_PERMANENT: u8 = 0x80;
+const SCOPE_OF_HOST: u8 = 254;
 
 /// Returns the datagrams that answer `request` of the socket with the number `port`.
 pub(super) fn answer(request: &[u8], port: u16, address: u32) -> Vec<Vec<u8>> {
@@ -37,21 +45,26 @@ pub(super) fn answer(request: &[u8], port: u16, address: u32) -> Vec<Vec<u8>> {
         parts.concat()
     };
 
-    let wants_ipv4 = body
-        .first()
-        .is_none_or(|family| [0, AF_INET].contains(family));
+    let wants = |own| body.first().is_none_or(|family| [0, own].contains(family));
     let interfaces = list_interfaces(address);
-    let list = |kind, describe: fn(&Interface) -> Vec<u8>| {
-        let messages = interfaces
-            .iter()
-            .map(|one| wrap(kind, HAS_SEVERAL_PARTS, describe(one)));
-        vec![messages.flatten().collect()]
+    let list = |kind, parts: Vec<Vec<u8>>| {
+        let messages = parts
+            .into_iter()
+            .flat_map(|part| wrap(kind, HAS_SEVERAL_PARTS, part));
+        Vec::from_iter(Some(Vec::from_iter(messages)).filter(|bytes| !bytes.is_empty()))
     };
 
     let mut datagrams = match u16::from_le_bytes([header[4], header[5]]) {
-        GET_LINK => list(NEW_LINK, describe_link),
-        GET_ADDRESS if wants_ipv4 => list(NEW_ADDRESS, describe_address),
-        GET_ADDRESS | GET_ROUTE => Vec::new(),
+        GET_LINK => list(NEW_LINK, interfaces.iter().map(describe_link).collect()),
+        GET_ADDRESS => {
+            let of_ipv4 = interfaces
+                .iter()
+                .filter(|_| wants(AF_INET))
+                .map(describe_address);
+            let of_ipv6 = wants(AF_INET6).then(|| describe_ipv6_address(&interfaces[0]));
+            list(NEW_ADDRESS, of_ipv4.chain(of_ipv6).collect())
+        }
+        GET_ROUTE => Vec::new(),
         _ => {
             let error = -i32::from(Errno::OPNOTSUPP.0);
             return vec![wrap(ERROR, 0, [&error.to_le_bytes()[..], header].concat())];
@@ -83,11 +96,8 @@ fn describe_link(interface: &Interface) -> Vec<u8> {
 
 /// `struct ifaddrmsg`, and its attributes.
 fn describe_address(interface: &Interface) -> Vec<u8> {
-    const ADDRESS: u16 = 1;
     const LOCAL_ADDRESS: u16 = 2;
     const LABEL: u16 = 3;
-    const IS_PERMANENT: u8 = 0x80;
-    const SCOPE_OF_HOST: u8 = 254;
 
     let scope = if interface.name == "lo" {
         SCOPE_OF_HOST
@@ -100,6 +110,15 @@ fn describe_address(interface: &Interface) -> Vec<u8> {
         &encode_attribute(ADDRESS, &interface.address.to_be_bytes()),
         &encode_attribute(LOCAL_ADDRESS, &interface.address.to_be_bytes()),
         &encode_attribute(LABEL, &[interface.name.as_bytes(), &[0]].concat()),
+    ];
+    parts.concat()
+}
+
+fn describe_ipv6_address(loopback: &Interface) -> Vec<u8> {
+    let parts: [&[u8]; 3] = [
+        &[AF_INET6, 128, IS_PERMANENT, SCOPE_OF_HOST],
+        &loopback.index.to_le_bytes(),
+        &encode_attribute(ADDRESS, &Ipv6Addr::LOCALHOST.octets()),
     ];
     parts.concat()
 }

@@ -11,16 +11,67 @@ pub(super) struct Processes {
     all: BTreeMap<u32, Process>,
     /// The signals that each program has not fetched, with their targets.
     signals: BTreeMap<ProgramIndex, Vec<(i32, Signal)>>,
+    /// Numbers the attempts to take a lock.
+    attempts: u64,
 }
 
 struct Process {
     program: ProgramIndex,
     ids: Neighbour,
+    lock_wait: Option<LockWait>,
+}
+
+/// A process waits for the lock of a file by repeated attempts.
+#[derive(Clone, Copy)]
+struct LockWait {
+    /// The real id of the process that had the lock at the last attempt.
+    owner: u32,
+    first_attempt: u64,
+    last_attempt: u64,
 }
 
 impl Processes {
     pub(super) fn introduce(&mut self, program: ProgramIndex, ids: Neighbour) {
-        self.all.insert(ids.real_id, Process { program, ids });
+        let process = Process {
+            program,
+            ids,
+            lock_wait: None,
+        };
+        self.all.insert(ids.real_id, process);
+    }
+
+    /// Fails if the wait has closed a cycle. Each other wait must have had an attempt since this one began,
+    /// because its owner may have released the lock before.
+    pub(super) fn await_lock(&mut self, waiter: u32, owner: u32) -> Result<(), Errno> {
+        self.attempts += 1;
+        let Some(process) = self.all.get_mut(&waiter) else {
+            return Ok(());
+        };
+
+        let since = process
+            .lock_wait
+            .map_or(self.attempts, |wait| wait.first_attempt);
+        process.lock_wait = (owner != 0).then_some(LockWait {
+            owner,
+            first_attempt: since,
+            last_attempt: self.attempts,
+        });
+
+        let own = process.lock_wait;
+        let find_wait_of_owner = |wait: &LockWait| {
+            let next = self.all.get(&wait.owner)?.lock_wait?;
+            (next.first_attempt < since && since < next.last_attempt).then_some(next)
+        };
+
+        let mut chain = std::iter::successors(own, find_wait_of_owner).take(self.all.len());
+        match chain.any(|wait| wait.owner == waiter) {
+            true => Err(Errno::DEADLK),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn list_all_real_ids(&self) -> impl Iterator<Item = u32> {
+        self.all.keys().copied()
     }
 
     /// Their order does not depend on the real ids.

@@ -77,6 +77,36 @@ pub(super) fn list_unix_sockets() -> Option<BTreeSet<u64>> {
     (!inodes.is_empty()).then_some(inodes)
 }
 
+/// Returns the files that these processes have open, and those below `folder` that they have mapped
+/// (`man 5 proc_pid_maps`).
+pub(super) fn list_open_files(
+    processes: impl Iterator<Item = u32>,
+    folder: &Path,
+) -> Vec<Identity> {
+    const COLUMN_OF_INODE: usize = 4;
+
+    let device = fs::metadata(folder).map_or(0, |folder| identify(&folder).0[0]);
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    let mut open = Vec::new();
+
+    for process in processes {
+        let entries = fs::read_dir(format!("/proc/{process}/fd"));
+        for entry in entries.into_iter().flatten().flatten() {
+            open.extend(fs::metadata(entry.path()).map(|file| identify(&file).0));
+        }
+
+        let maps = fs::read(format!("/proc/{process}/maps")).unwrap_or_default();
+        for line in String::from_utf8_lossy(&maps)
+            .lines()
+            .filter(|line| line.contains(&*name))
+        {
+            let inode = line.split_whitespace().nth(COLUMN_OF_INODE);
+            open.extend(inode.and_then(|inode| Some([device, inode.parse().ok()?])));
+        }
+    }
+    open
+}
+
 pub(super) fn write_at(file: &mut File, offset: u64, bytes: &[u8]) -> io::Result<()> {
     file.seek(SeekFrom::Start(offset))?;
     file.write_all(bytes)

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use super::connection::{Connection, Phase};
+use super::connection::{Connection, Phase, copy_range};
 use super::options::{self, Options};
 use super::segment::{Body, Segment};
 use crate::base::SimTime;
@@ -133,7 +133,7 @@ impl Socket {
         match &mut self.role {
             Role::Listener { .. } => return Err(Errno::NOTCONN),
             Role::Stream(one) if !one.input.bytes.is_empty() || one.input.has_ended => {
-                let bytes: Vec<u8> = one.input.bytes.iter().take(limit).copied().collect();
+                let bytes = copy_range(&one.input.bytes, 0..limit.min(one.input.bytes.len()));
                 if !peeks {
                     one.consume(bytes.len(), &self.options, now);
                 }
@@ -184,17 +184,24 @@ impl Socket {
         self.wake();
     }
 
-    /// Returns the reset that the peer gets instead of an orderly end.
-    pub(super) fn close(&mut self, now: SimTime) -> Option<Segment> {
+    /// Adds the reset that the peer gets instead of an orderly end.
+    pub(super) fn close(&mut self, max_bytes: usize, now: SimTime, segments: &mut Vec<Segment>) {
         self.owner = Owner::Kernel(now);
-        let one = self.connection()?;
+        let Role::Stream(one) = &mut self.role else {
+            return;
+        };
 
         let is_orderly = one.input.bytes.is_empty() && !self.options.resets_at_close();
         if one.phase == Phase::Open && is_orderly {
             let _ = self.shut_down(true, true);
-            return None;
+            return;
         }
-        self.abort()
+
+        // On Linux, what the program has sent in this turn has already left.
+        if one.phase == Phase::Open {
+            let _ = one.emit(&self.options, max_bytes, now, segments);
+        }
+        segments.extend(self.abort());
     }
 
     pub(super) fn abort(&mut self) -> Option<Segment> {

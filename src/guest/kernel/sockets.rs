@@ -40,6 +40,8 @@ pub(in crate::guest) struct Sockets {
     waiting_ports: BTreeMap<(u16, [bool; 2]), SimTime>,
     datagrams: DatagramSockets,
     services: Services,
+    /// False if no socket of TCP has changed since the last `take_woken`.
+    may_have_woken: bool,
 
     unsent: Vec<Segment>,
     loopback: VecDeque<(SimTime, Segment)>,
@@ -70,6 +72,7 @@ impl Sockets {
             waiting_ports: BTreeMap::new(),
             datagrams: DatagramSockets::new(address.to_bits()),
             services: Services::default(),
+            may_have_woken: false,
             unsent: Vec::new(),
             loopback: VecDeque::new(),
             simulated_time: SimTime::ZERO,
@@ -171,6 +174,7 @@ impl Sockets {
             timeouts: socket.options.timeouts(),
             has_low_water: socket.options.low_water() > 1,
             has_spare_room: socket.has_spare_room(),
+            is_shared: false,
         }
     }
 
@@ -186,6 +190,10 @@ impl Sockets {
     /// Returns the sockets on which a waiting thread would have woken since the last call.
     pub(super) fn take_woken(&mut self) -> Vec<SocketId> {
         let mut woken = std::mem::take(&mut self.datagrams.woken);
+        if !std::mem::take(&mut self.may_have_woken) {
+            return woken;
+        }
+
         for (id, socket) in &mut self.by_id {
             if std::mem::replace(&mut socket.reported_edges, socket.edges) != socket.edges {
                 woken.push(*id);
@@ -206,6 +214,7 @@ impl Sockets {
 
         let socket = self.by_id.get_mut(&id).ok_or(Errno::BADF)?;
         let mut reply = Reply::default();
+        self.may_have_woken = true;
 
         match request {
             SocketRequest::Bind { address } => self.bind(id, address, now)?,
@@ -276,7 +285,7 @@ impl Sockets {
         }
 
         let socket = self.by_id.get_mut(&id).expect("a process holds the socket");
-        self.unsent.extend(socket.close(now));
+        socket.close(self.max_segment_bytes, now, &mut self.unsent);
 
         // The port is free at once.
         if socket.phase() == Phase::Closed {
@@ -325,6 +334,7 @@ impl Sockets {
         for socket in self.by_id.values_mut() {
             if socket.last_handshake <= until && socket.connection().is_some_and(is_refused) {
                 socket.reset();
+                self.may_have_woken = true;
             }
         }
     }
@@ -353,6 +363,8 @@ impl Sockets {
         else {
             return self.receive_without_connection(segment, now);
         };
+
+        self.may_have_woken = true;
 
         let was_accepting = socket.phase() == Phase::Accepting;
         if socket.phase() != Phase::Open {
@@ -413,9 +425,11 @@ impl Sockets {
                     "the connection from the port {port} to {peer} times out"
                 )));
                 socket.end(Some(error));
+                self.may_have_woken = true;
             } else if one.input.has_ended && one.output.has_ended && !one.awaits_peer() {
                 self.waiting_ports.extend(find_wait(socket, now));
                 socket.end(None);
+                self.may_have_woken = true;
             }
         }
     }

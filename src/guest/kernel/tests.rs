@@ -167,6 +167,27 @@ fn streams_arrive_whole_despite_losses_and_duplicates() {
 }
 
 #[test]
+fn last_answer_precedes_the_reset_for_an_unread_request() {
+    let mut pair = Pair::new(16_384);
+    pair.accept();
+    let send = |bytes: &[u8]| SocketRequest::Send {
+        bytes: bytes.to_vec(),
+    };
+
+    pair.call(0, send(b"too long")).unwrap();
+    pair.step(SimDuration::from_ms(1), &mut |_| 1);
+    pair.step(SimDuration::from_ms(1), &mut |_| 1);
+
+    pair.call(1, send(b"no")).unwrap();
+    pair.hosts[1].close(pair.sockets[1], pair.now);
+    pair.step(SimDuration::from_ms(1), &mut |_| 1);
+    pair.step(SimDuration::from_ms(1), &mut |_| 1);
+
+    assert_eq!(pair.receive(0, 9), Ok(b"no".to_vec()));
+    assert_eq!(pair.receive(0, 9), Err(Errno::CONNRESET));
+}
+
+#[test]
 fn reader_that_does_not_read_stops_the_writer() {
     let mut pair = Pair::new(16_384);
     pair.accept();

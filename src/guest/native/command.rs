@@ -6,9 +6,7 @@
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::Read;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use super::super::interpreter::{find_command, is_executable, skip_version_manager};
 use super::super::language::{find_default_interpreter, read_first_line};
@@ -17,13 +15,19 @@ use super::super::language::{find_default_interpreter, read_first_line};
 const MAX_SCRIPTS: usize = 5;
 const HEAD_BYTES: u64 = 256;
 
+pub(super) struct Invocation {
+    pub(super) executable: PathBuf,
+    /// The first one is the name of the program.
+    pub(super) arguments: Vec<OsString>,
+}
+
 /// `name` is the path of `program` as the program sees it. An interpreter can itself be a script, as
 /// with version managers.
 pub(super) fn compose_command(
     program: &Path,
     name: &Path,
     interpreter: Option<&str>,
-) -> Result<Command, String> {
+) -> Result<Invocation, String> {
     let mut file = program.to_owned();
     let mut seen_as = name.to_owned();
     let mut arguments: Vec<OsString> = Vec::new();
@@ -36,7 +40,7 @@ pub(super) fn compose_command(
         }
 
         let Some(words) = chosen.take().or_else(|| list_interpreter_words(&file)) else {
-            return create_command(&file, seen_as, &arguments);
+            return invoke(file, seen_as, arguments);
         };
 
         let options = words[1..].iter().map(OsString::from);
@@ -55,14 +59,20 @@ pub(super) fn compose_command(
     Err("its interpreters name each other in a loop".to_owned())
 }
 
-fn create_command(file: &Path, name: PathBuf, arguments: &[OsString]) -> Result<Command, String> {
-    if !is_executable(file) {
+fn invoke(
+    executable: PathBuf,
+    name: PathBuf,
+    mut arguments: Vec<OsString>,
+) -> Result<Invocation, String> {
+    if !is_executable(&executable) {
         return Err("it is not executable; use `chmod +x`, or name an interpreter".to_owned());
     }
 
-    let mut command = Command::new(file);
-    command.arg0(name).args(arguments);
-    Ok(command)
+    arguments.insert(0, name.into());
+    Ok(Invocation {
+        executable,
+        arguments,
+    })
 }
 
 /// Returns the interpreter and its options, or `None` for a file that is no script.

@@ -1,42 +1,56 @@
-//! Keeps the library in a file in memory, from which the loader of each program reads it.
+//! Keeps the library and the carrier in files in memory, from which each program gets them.
 
-/// Returns a path that is valid in the children of this process.
+/// These paths are valid in the children of this process.
+#[cfg_attr(not(native_runner), allow(dead_code))]
+pub(super) struct Embedded {
+    pub(super) library: String,
+    pub(super) carrier: String,
+}
+
 #[cfg(native_runner)]
-pub(super) fn find_library() -> Result<&'static str, String> {
-    use std::fs::{self, File};
-    use std::io::{self, Write};
-    use std::os::fd::{AsRawFd, FromRawFd};
+pub(super) fn find_embedded() -> Result<&'static Embedded, String> {
+    use std::io;
     use std::sync::OnceLock;
 
     const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/native.so"));
-    static PUBLISHED: OnceLock<io::Result<(File, String)>> = OnceLock::new();
+    const CARRIER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/carrier"));
+    static PUBLISHED: OnceLock<io::Result<Embedded>> = OnceLock::new();
 
-    let publish = || {
-        // SAFETY: the name ends with a zero byte, and nothing else owns the new descriptor.
-        #[allow(unsafe_code)]
-        let mut file = unsafe {
-            match libc::memfd_create(c"atropos-native".as_ptr(), libc::MFD_CLOEXEC) {
-                -1 => return Err(io::Error::last_os_error()),
-                descriptor => File::from_raw_fd(descriptor),
-            }
-        };
-        file.write_all(LIBRARY)?;
+    let published = PUBLISHED.get_or_init(|| {
+        Ok(Embedded {
+            library: publish(LIBRARY)?,
+            carrier: publish(CARRIER)?,
+        })
+    });
+    published
+        .as_ref()
+        .map_err(|error| format!("the native runner needs files in memory and `/proc`: {error}"))
+}
 
-        // In a container, `/proc` can know this process by another id.
-        let process = fs::read_link("/proc/self")?;
-        let path = format!("/proc/{}/fd/{}", process.display(), file.as_raw_fd());
-        Ok((file, path))
-    };
+/// Returns the path of a file that stays until the process ends.
+#[cfg(native_runner)]
+fn publish(bytes: &[u8]) -> std::io::Result<String> {
+    use std::fs::{self, File};
+    use std::io::Write;
+    use std::os::fd::IntoRawFd;
 
-    match PUBLISHED.get_or_init(publish) {
-        Ok((_, path)) => Ok(path),
-        Err(error) => Err(format!(
-            "the native runner needs a file in memory and `/proc`: {error}"
-        )),
-    }
+    use rustix::fs::{MemfdFlags, memfd_create};
+
+    // Linux knows the flag `EXEC` from 6.3 on, and can be set to demand it.
+    let create = |flags| memfd_create("atropos-native", MemfdFlags::CLOEXEC | flags);
+    let mut file = File::from(create(MemfdFlags::EXEC).or_else(|_| create(MemfdFlags::empty()))?);
+    file.write_all(bytes)?;
+
+    // In a container, `/proc` can know this process by another id.
+    let process = fs::read_link("/proc/self")?;
+    Ok(format!(
+        "/proc/{}/fd/{}",
+        process.display(),
+        file.into_raw_fd()
+    ))
 }
 
 #[cfg(not(native_runner))]
-pub(super) fn find_library() -> Result<&'static str, String> {
+pub(super) fn find_embedded() -> Result<&'static Embedded, String> {
     Err(super::super::language::NO_NATIVE_RUNNER.to_owned())
 }

@@ -1,160 +1,146 @@
-//! Recognises executables that would run without the library, or that it cannot simulate.
+//! Tells the library how to start an executable, and recognises those that it cannot simulate.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::Mutex;
 
-use super::super::language::BUILD_GO;
+use super::elf::{Elf, MAGIC, PT_DYNAMIC, PT_INTERP, PT_LOAD, read_bytes, read_number};
+use super::go;
+use crate::guest::wire::image::{Image, Segment};
 
-/// A little-endian ELF file with 64 bits.
-const MAGIC: &[u8] = b"\x7fELF\x02\x01";
-const X86_64: u64 = 62;
-const PT_LOAD: u64 = 1;
-const PT_DYNAMIC: u64 = 2;
-const PT_INTERP: u64 = 3;
-const PT_NOTE: u64 = 4;
 const DT_STRTAB: u64 = 5;
 const DT_STRSZ: u64 = 10;
-const SEGMENT_HEADER_BYTES: usize = 56;
-/// The path of the loader, the notes and the dynamic section are shorter.
+/// The path of the loader and the dynamic section are shorter.
 const MAX_SEGMENT_BYTES: u64 = 4_096;
 const MAX_NAMES_BYTES: u64 = 1 << 20;
 /// The end of symbols such as `__asan_init` and `__tsan_init`.
 const SANITIZER_SYMBOL: &[u8] = b"san_init\0";
-/// The type and the owner of the note with the build id of Go.
-const GO_NOTE: &[u8] = b"\x04\0\0\0Go\0\0";
 
-const LINK_DYNAMICALLY: &str = "link it dynamically with glibc: for Rust, use the target \
-                                `x86_64-unknown-linux-gnu`; for C and C++, omit `-static`";
-
-struct Executable {
-    file: File,
-    segments: Vec<Segment>,
-}
-
-struct Segment {
-    kind: u64,
-    offset: u64,
-    address: u64,
-    size: u64,
-}
+/// The device, the inode, the size, and the time of the last change.
+type Version = (u64, u64, u64, [i64; 2]);
 
 /// The error names the file and the remedy.
-pub(super) fn check_executable(path: &Path) -> Result<(), String> {
-    let problem = match Executable::open(path) {
-        None => "is no executable for Linux on x86-64: build it on this machine".to_owned(),
-        Some(file) if file.contains(PT_NOTE, GO_NOTE) => {
-            format!("is a native Go program, whose small stacks the runner cannot use: {BUILD_GO}")
-        }
-        Some(file) if file.list_segments(PT_INTERP).next().is_none() => {
-            format!("is a static executable: {LINK_DYNAMICALLY}")
-        }
-        Some(file) if !file.contains(PT_INTERP, b"ld-linux") => {
-            format!("uses another C library, such as musl: {LINK_DYNAMICALLY}")
-        }
-        Some(file)
-            if file
-                .read_symbol_names()
-                .is_some_and(|names| contains(&names, SANITIZER_SYMBOL)) =>
-        {
-            "has a sanitizer, which intercepts the same calls as the runner: build it without one"
-                .to_owned()
-        }
-        Some(_) => return Ok(()),
-    };
+pub(super) fn inspect_executable(path: &Path) -> Result<Image, String> {
+    /// The tables of a server in Go have megabytes, and a sweep starts it thousands of times.
+    static WITH_HOOKS: Mutex<BTreeMap<Version, Image>> = Mutex::new(BTreeMap::new());
+    let lock = || WITH_HOOKS.lock().expect("no holder panics");
+
+    let version = fs::metadata(path).ok().map(|file| {
+        let changed = [file.ctime(), file.ctime_nsec()];
+        (file.dev(), file.ino(), file.size(), changed)
+    });
+    if let Some(image) = version.and_then(|version| lock().get(&version).cloned()) {
+        return Ok(image);
+    }
 
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    Err(format!("`{name}` {problem}"))
+    let image = read_image(path).map_err(|problem| format!("`{name}` {problem}"))?;
+
+    if let Some(version) = version.filter(|_| !image.hooks.is_empty()) {
+        lock().insert(version, image.clone());
+    }
+    Ok(image)
 }
 
-/// Returns the reason why another program that a process starts would run without the library. A script
-/// and a missing file have none.
-pub(in crate::guest) fn explain_escape(path: &Path) -> Option<String> {
-    let head = read_bytes(&File::open(path).ok()?, 0, 4)?;
-    check_executable(path)
-        .err()
-        .filter(|_| MAGIC.starts_with(&head))
+/// For a program that a process starts. A script and a missing file are left to the kernel.
+pub(in crate::guest) fn inspect_other_program(path: &Path) -> Result<Image, String> {
+    let head = File::open(path).ok();
+    match head.and_then(|file| read_bytes(&file, 0, 4)) {
+        Some(head) if MAGIC.starts_with(&head) => inspect_executable(path),
+        _ => Ok(Image::default()),
+    }
 }
 
-impl Executable {
-    fn open(path: &Path) -> Option<Self> {
-        let file = File::open(path).ok()?;
-        let header = read_bytes(&file, 0, 64)?;
-        if !header.starts_with(MAGIC) || read_number(&header[0x12..0x14]) != X86_64 {
+fn read_image(path: &Path) -> Result<Image, &'static str> {
+    const FOREIGN: &str = "is no executable for Linux on x86-64: build it on this machine";
+
+    let elf = Elf::open(path).ok_or(FOREIGN)?;
+    let first = elf.list_segments(PT_LOAD).next().ok_or(FOREIGN)?;
+    let loader = read_segment(&elf, PT_INTERP);
+
+    if loader
+        .as_ref()
+        .is_some_and(|path| !contains(path, b"ld-linux"))
+    {
+        return Err("loads another C library than glibc, such as musl: link it statically");
+    }
+    if read_symbol_names(&elf).is_some_and(|names| contains(&names, SANITIZER_SYMBOL)) {
+        return Err(
+            "has a sanitizer, which intercepts the same calls as the runner: build it without one",
+        );
+    }
+
+    let mut image = Image {
+        is_static: loader.is_none(),
+        is_relocatable: elf.is_relocatable(),
+        start: first.address,
+        entry: elf.find_entry(),
+        headers: (first.address.wrapping_sub(first.offset))
+            .wrapping_add(elf.find_offset_of_segments()),
+        header_count: elf.segments.len() as u64,
+        segments: Vec::new(),
+        hooks: go::find_hooks(&elf).unwrap_or_default(),
+    };
+
+    if image.is_static {
+        image.segments =
+            list_loaded_segments(&elf).ok_or("is cut short or damaged: build it again")?;
+    }
+    Ok(image)
+}
+
+/// Returns `None` unless the segments follow each other, and lie within the file and the address space.
+fn list_loaded_segments(elf: &Elf) -> Option<Vec<Segment>> {
+    const MAX_ADDRESS: u64 = 1 << 46;
+    let mut segments: Vec<Segment> = Vec::new();
+
+    for one in elf.list_segments(PT_LOAD) {
+        let follows = segments
+            .last()
+            .is_none_or(|last| last.address <= one.address);
+        let fits = one.file_size <= one.size && one.address.checked_add(one.size)? < MAX_ADDRESS;
+        if !follows || !fits {
             return None;
         }
+        if one.file_size > 0 {
+            elf.read(one.offset.checked_add(one.file_size)?, 0)?;
+        }
 
-        let table_bytes = read_number(&header[0x38..0x3a]) * SEGMENT_HEADER_BYTES as u64;
-        let table = read_bytes(&file, read_number(&header[0x20..0x28]), table_bytes)?;
-        let parse = |entry: &[u8]| Segment {
-            kind: read_number(&entry[..4]),
-            offset: read_number(&entry[8..0x10]),
-            address: read_number(&entry[0x10..0x18]),
-            size: read_number(&entry[0x20..0x28]),
-        };
-
-        let segments = table
-            .chunks_exact(SEGMENT_HEADER_BYTES)
-            .map(parse)
-            .collect();
-        Some(Executable { file, segments })
+        // `mmap` has the three bits in the other order.
+        segments.push(Segment {
+            address: one.address,
+            size: one.size,
+            offset: one.offset,
+            file_size: one.file_size,
+            rights: (one.rights as u32).reverse_bits() >> 29,
+        });
     }
+    Some(segments)
+}
 
-    fn list_segments(&self, kind: u64) -> impl Iterator<Item = &Segment> {
-        self.segments.iter().filter(move |one| one.kind == kind)
-    }
+fn read_segment(elf: &Elf, kind: u64) -> Option<Vec<u8>> {
+    let segment = elf.list_segments(kind).next()?;
+    let size = segment.file_size.min(MAX_SEGMENT_BYTES);
+    Some(elf.read(segment.offset, size).unwrap_or_default())
+}
 
-    fn read_segment(&self, segment: &Segment) -> Option<Vec<u8>> {
-        read_bytes(
-            &self.file,
-            segment.offset,
-            segment.size.min(MAX_SEGMENT_BYTES),
-        )
-    }
+/// Returns the names of the dynamic symbols, each with a zero byte at its end.
+fn read_symbol_names(elf: &Elf) -> Option<Vec<u8>> {
+    let entries = read_segment(elf, PT_DYNAMIC)?;
+    let find_value = |tag| {
+        let mut entries = entries.chunks_exact(16);
+        let entry = entries.find(|entry| read_number(&entry[..8]) == tag)?;
+        Some(read_number(&entry[8..]))
+    };
 
-    fn contains(&self, kind: u64, text: &[u8]) -> bool {
-        let mut contents = self
-            .list_segments(kind)
-            .filter_map(|one| self.read_segment(one));
-        contents.any(|bytes| contains(&bytes, text))
-    }
-
-    /// Returns the names of the dynamic symbols, each with a zero byte at its end.
-    fn read_symbol_names(&self) -> Option<Vec<u8>> {
-        let entries = self.read_segment(self.list_segments(PT_DYNAMIC).next()?)?;
-        let find_value = |tag| {
-            let mut entries = entries.chunks_exact(16);
-            Some(read_number(
-                &entries.find(|entry| read_number(&entry[..8]) == tag)?[8..],
-            ))
-        };
-
-        let address = find_value(DT_STRTAB)?;
-        let offset = self.list_segments(PT_LOAD).find_map(|segment| {
-            let inside = address
-                .checked_sub(segment.address)
-                .filter(|inside| *inside < segment.size)?;
-            segment.offset.checked_add(inside)
-        })?;
-        read_bytes(
-            &self.file,
-            offset,
-            find_value(DT_STRSZ)?.min(MAX_NAMES_BYTES),
-        )
-    }
+    elf.read_at_address(
+        find_value(DT_STRTAB)?,
+        find_value(DT_STRSZ)?.min(MAX_NAMES_BYTES),
+    )
 }
 
 fn contains(bytes: &[u8], text: &[u8]) -> bool {
     bytes.windows(text.len()).any(|window| window == text)
-}
-
-fn read_bytes(file: &File, offset: u64, size: u64) -> Option<Vec<u8>> {
-    let mut bytes = vec![0; size as usize];
-    file.read_exact_at(&mut bytes, offset).ok()?;
-    Some(bytes)
-}
-
-fn read_number(little_endian: &[u8]) -> u64 {
-    let bytes = little_endian.iter().rev();
-    bytes.fold(0, |number, byte| number << 8 | u64::from(*byte))
 }

@@ -13,12 +13,11 @@
 //! | `detaches` | The first process has exited with the code 0, and others continue. |
 
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use super::super::{GuestFailure, Output};
-use super::executable::explain_escape;
+use super::command::Invocation;
+use super::executable::inspect_other_program;
 
 /// A shell exits with these codes if it cannot execute or find a command.
 const CODES_OF_MISSING_COMMAND: [i32; 2] = [126, 127];
@@ -38,9 +37,9 @@ pub(in crate::guest) struct Greeting {
 }
 
 impl Greeting {
-    pub(super) fn new(command: &Command, is_on_host: bool) -> Self {
-        let words = command.get_args().map(OsStr::to_string_lossy);
-        let executable = command.get_program();
+    pub(super) fn new(command: &Invocation, is_on_host: bool) -> Self {
+        let words = command.arguments.iter().map(|word| word.to_string_lossy());
+        let executable = &command.executable;
 
         Greeting {
             awaited: Some(executable.into()),
@@ -130,16 +129,18 @@ impl Greeting {
         })
     }
 
-    /// Without this check, a static program would wait for its stdin until `turn_timeout`.
+    /// Without this check, a program without the library would wait for its stdin until `turn_timeout`.
     fn await_program(&mut self, path: &Path) -> Result<(), GuestFailure> {
         self.awaited = Some(path.to_owned());
 
-        match explain_escape(path) {
-            Some(why) => Err(GuestFailure::Refused(format!(
-                "starts another program, but {why}"
-            ))),
-            None => Ok(()),
+        // On a host, the library has asked before.
+        if !self.is_on_host
+            && let Err(why) = inspect_other_program(path)
+        {
+            let reason = format!("starts another program, but {why}");
+            return Err(GuestFailure::Refused(reason));
         }
+        Ok(())
     }
 
     fn demand_greeting(&self) -> Result<(), GuestFailure> {
@@ -148,8 +149,8 @@ impl Greeting {
         };
 
         Err(GuestFailure::Refused(format!(
-            "cannot start, because `{}` has not loaded the library of the native runner: it must be \
-             linked dynamically with glibc, find its libraries, and have no setuid bit",
+            "cannot start, because `{}` has not loaded the library of the native runner: it must \
+             find its libraries, and have no setuid bit",
             path.display()
         )))
     }

@@ -1,23 +1,29 @@
 //! The runner `native`, for executables and for scripts with any interpreter.
 //!
 //! * `library/` is preloaded into the program, and speaks the lock-step protocol for it.
-//! * `embedded` offers that library to the loader, and `greeting` makes sure that it runs.
-//! * `command` finds the executable, and `executable` refuses one that the library cannot enter.
+//! * `embedded` offers that library and its `carrier` to the loader, and `greeting` makes sure that it runs.
+//! * `command` finds the executable. `executable` says how to start it, with the help of `elf` and `go`.
 //! * `spins` sends a thread into the library if it waits in a loop without any call.
 
 mod command;
+mod elf;
 mod embedded;
 mod executable;
+mod go;
 mod greeting;
 mod spins;
 
 use std::cell::RefCell;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::rc::Rc;
 
-pub(super) use executable::explain_escape;
+use command::Invocation;
+use embedded::Embedded;
+pub(super) use executable::inspect_other_program;
 pub(super) use greeting::Greeting;
 pub(super) use spins::SpinWatch;
 
@@ -58,7 +64,7 @@ pub(super) fn plan_launch(
     file: &ProgramFile,
     path: &Path,
 ) -> Result<Launch, String> {
-    let library = embedded::find_library()?;
+    let embedded = embedded::find_embedded()?;
     let name = name_in_program_folder(file);
     let command = command::compose_command(path, name.as_ref(), program.interpreter.as_deref())?;
 
@@ -74,12 +80,13 @@ pub(super) fn plan_launch(
         has_preemption: program.preemption,
         is_on_host: false,
         has_neighbours: false,
+        has_input: true,
         lists_calls: Inspection::find_current().lists_calls,
         host_name: encode_name("localhost"),
         address: 0,
         monotonic_offset: UPTIME_OF_NODE.as_ns(),
     };
-    complete_launch(command, library, settings, path.parent(), link)
+    complete_launch(&command, embedded, settings, path.parent(), link)
 }
 
 pub(super) fn plan_launch_on_host(
@@ -88,7 +95,7 @@ pub(super) fn plan_launch_on_host(
     host: HostSettings,
     link: KernelLink,
 ) -> Result<Launch, String> {
-    let library = embedded::find_library()?;
+    let embedded = embedded::find_embedded()?;
     let working_folder = link.kernel.borrow().real_folder().join(DATA);
     let anchor = line
         .anchor
@@ -98,19 +105,24 @@ pub(super) fn plan_launch_on_host(
 
     let (path, name) = locate_program(&line.program, program_folder, &working_folder)?;
     let mut command = command::compose_command(&path, &name, line.interpreter.as_deref())?;
-    command.args(&line.arguments).current_dir(working_folder);
+    command
+        .arguments
+        .extend(line.arguments.iter().map(Into::into));
 
     let settings = Settings {
         cpus: config.cpus,
         has_preemption: config.preemption,
         is_on_host: true,
         has_neighbours: host.name.as_node().is_some() && config.processes.len() > 1,
+        has_input: host.name.as_node().is_none(),
         lists_calls: Inspection::find_current().lists_calls,
         host_name: encode_name(&host.name.to_string()),
         address: find_ip_address(host.name).to_bits(),
         monotonic_offset: host.monotonic_offset,
     };
-    let mut launch = complete_launch(command, library, settings, program_folder, link)?;
+    let mut launch = complete_launch(&command, embedded, settings, program_folder, link)?;
+
+    launch.command.current_dir(working_folder);
 
     // Python would try to write its caches beside its modules.
     launch.command.env("PYTHONDONTWRITEBYTECODE", "1");
@@ -154,14 +166,17 @@ fn locate_program(
     reason = "the user's variables locate the program's files"
 )]
 fn complete_launch(
-    mut command: Command,
-    library: &str,
+    invocation: &Invocation,
+    embedded: &Embedded,
     settings: Settings,
     program_folder: Option<&Path>,
     link: KernelLink,
 ) -> Result<Launch, String> {
-    let executable = PathBuf::from(command.get_program());
-    executable::check_executable(&executable)?;
+    let image = executable::inspect_executable(&invocation.executable)?;
+
+    let mut command = Command::new(&embedded.carrier);
+    command.arg0(&invocation.arguments[0]);
+    command.args(&invocation.arguments[1..]);
 
     command.env_clear();
     for name in INHERITED_VARIABLES {
@@ -169,7 +184,7 @@ fn complete_launch(
     }
     command.envs(FIXED_VARIABLES);
     command.env("TMPDIR", Path::new(OWN_FOLDER).join(TEMPORARY));
-    command.env("LD_PRELOAD", library);
+    command.env("LD_PRELOAD", &embedded.library);
 
     let own_folder = link.kernel.borrow().real_folder().to_owned();
     let convert = |path: &Path| path.as_os_str().as_bytes().to_vec();
@@ -177,15 +192,39 @@ fn complete_launch(
         settings,
         program_folder: convert(program_folder.unwrap_or(&own_folder)),
         own_folder: convert(&own_folder),
+        executable: convert(&invocation.executable),
+        image,
+        reads_all_files: has_foreign_files(&invocation.executable, program_folder),
     };
 
     let mut preamble = Vec::new();
     wire::append_line(wire::SETUP, &setup, &mut preamble);
     Ok(Launch {
-        kind: LaunchKind::Native(Greeting::new(&command, settings.is_on_host), link),
+        kind: LaunchKind::Native(Greeting::new(invocation, settings.is_on_host), link),
         command,
         preamble: preamble.into(),
     })
+}
+
+/// True if a file that the program needs may lie in a folder of a user other than `root`.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the user's variables locate the program's files"
+)]
+fn has_foreign_files(executable: &Path, program_folder: Option<&Path>) -> bool {
+    let lists = INHERITED_VARIABLES.into_iter().filter_map(std::env::var_os);
+    let mut places =
+        Vec::from_iter(lists.flat_map(|list| Vec::from_iter(std::env::split_paths(&list))));
+    places.extend(
+        program_folder
+            .into_iter()
+            .chain([executable])
+            .map(PathBuf::from),
+    );
+
+    let mut folders = places.iter().flat_map(|place| place.ancestors());
+    rustix::process::geteuid().is_root()
+        && folders.any(|folder| folder.metadata().is_ok_and(|status| status.uid() != 0))
 }
 
 fn encode_name(name: &str) -> [u64; 2] {

@@ -96,7 +96,7 @@ macro_rules! with_system_calls {
             162 sync() simulated(syncs::sync());
             306 syncfs(descriptor: Descriptor) simulated(syncs::syncfs(descriptor));
             277 sync_file_range(descriptor: Descriptor, offset: Offset, size: Offset, flags: u32)
-                ignored;
+                simulated(syncs::sync_file_range(descriptor, flags));
             221 fadvise64(descriptor: Descriptor, offset: i64, size: i64, advice: i32) forwarded;
             187 readahead(descriptor: Descriptor, offset: i64, size: usize) forwarded;
             437 openat2() fails(NOSYS);
@@ -267,7 +267,7 @@ macro_rules! with_system_calls {
                 simulated(timers::timer_settime(timer, flags, new.read()?, old));
             224 timer_gettime(timer: i32, state: Pointer<[Time; 2]>)
                 simulated(timers::timer_gettime(timer, state));
-            225 timer_getoverrun(timer: i32) ignored;
+            225 timer_getoverrun(timer: i32) simulated(timers::timer_getoverrun(timer));
             226 timer_delete(timer: i32) simulated(timers::timer_delete(timer));
             38 setitimer(which: i32, new: Pointer<[Time; 2]>, old: Pointer<[Time; 2]>)
                 simulated(timers::setitimer(which, new.read()?, old));
@@ -283,13 +283,15 @@ macro_rules! with_system_calls {
             13 rt_sigaction(signal: i32, new: Pointer<SignalAction>, old: Pointer<SignalAction>)
                 simulated(signals::rt_sigaction(signal, new.read_optional(), old));
             14 rt_sigprocmask(how: i32, set: Pointer<u64>, old: Pointer<u64>)
-                simulated(signals::rt_sigprocmask(context, how, set.read_optional(), old));
+                simulated(signals::rt_sigprocmask(how, set.read_optional(), old));
             127 rt_sigpending(set: Pointer<u64>) simulated(signals::rt_sigpending(set));
             128 rt_sigtimedwait(set: Pointer<u64>, taken: Pointer<SignalInformation>, timeout: Pointer<Time>)
                 simulated(signals::rt_sigtimedwait(set.read()?, taken, timeout));
             130 rt_sigsuspend(mask: Pointer<u64>) simulated(signals::pause(Some(mask.read()?)));
             34 pause() simulated(signals::pause(None));
-            131 sigaltstack(new: Word, old: Word) simulated(signals::sigaltstack(call, context));
+            131 sigaltstack(new: Pointer<[usize; 3]>, old: Pointer<[usize; 3]>)
+                simulated(delivery::sigaltstack(context, new.read_optional(), old));
+            15 rt_sigreturn() simulated(delivery::rt_sigreturn(context));
             62 kill(target: i32, signal: i32) simulated(signals::kill(target, signal));
             200 tkill(thread: i32, signal: i32) simulated(signals::kill_thread(thread, signal));
             234 tgkill(process: i32, thread: i32, signal: i32)
@@ -298,8 +300,10 @@ macro_rules! with_system_calls {
                 simulated(signals::queue(process, None, signal, &information.read()?));
             297 rt_tgsigqueueinfo(process: i32, thread: u32, signal: i32, information: Pointer<SignalInformation>)
                 simulated(signals::queue(process, Some(thread), signal, &information.read()?));
-            282 signalfd() refused("use a handler or `sigwait`");
-            289 signalfd4() refused("use a handler or `sigwait`");
+            282 signalfd(descriptor: Descriptor, set: Pointer<u64>)
+                simulated(signal_descriptors::signalfd(descriptor, set.read()?, 0));
+            289 signalfd4(descriptor: Descriptor, set: Pointer<u64>, size: usize, flags: Flags)
+                simulated(signal_descriptors::signalfd(descriptor, set.read()?, flags));
             434 pidfd_open() fails(NOSYS);
             424 pidfd_send_signal() fails(NOSYS);
 
@@ -312,6 +316,8 @@ macro_rules! with_system_calls {
             202 futex(word: Kept<i32>, operation: i32, value: i32, timeout: Word, other: usize, mask: u32)
                 simulated(futex::futex(word, operation, value, timeout, other, mask));
             273 set_robust_list(list: RobustList) simulated(futex::set_robust_list(list));
+            158 arch_prctl(operation: i32, address: Word)
+                simulated(threads::arch_prctl(context, operation, address));
             24 sched_yield() simulated(threads::yield_now());
             324 membarrier(command: i32, flags: u32) forwarded;
             334 rseq() fails(NOSYS);
@@ -337,19 +343,24 @@ macro_rules! with_system_calls {
                 simulated(groups::read_member(process, |member| member.session));
             109 setpgid(process: i32, group: i32) simulated(groups::setpgid(process, group));
             112 setsid() simulated(groups::setsid());
-            157 prctl(option: i32, argument: Word) simulated(host::prctl(call, option, argument.number()));
+            157 prctl(option: i32, argument: Word) simulated(host::prctl(call, option, argument));
 
             // Memory.
             12 brk(end: usize) forwarded;
-            9 mmap(address: usize, size: usize, protection: i32, flags: i32, descriptor: i32, offset: usize)
+            9 mmap(address: usize, size: usize, protection: Flags, flags: Flags, descriptor: i32, offset: usize)
                 simulated(memory::mmap(call, size, protection, flags, descriptor));
             11 munmap(address: usize, size: usize) simulated(memory::munmap(call, address, size));
             25 mremap(address: usize, size: usize, new_size: usize)
                 simulated(memory::mremap(call, address, size, new_size));
-            10 mprotect(address: usize, size: usize, protection: i32)
+            10 mprotect(address: usize, size: usize, protection: Flags)
                 simulated(memory::mprotect(call, address, size, protection));
             26 msync(address: usize, size: usize, flags: i32)
                 simulated(memory::msync(address, size, flags));
+            29 shmget(key: i32, size: usize, flags: u32) simulated(segments::shmget(key, size, flags));
+            30 shmat(id: u32, address: Word, flags: u32) simulated(segments::shmat(id, address, flags));
+            67 shmdt(address: usize) simulated(segments::shmdt(address));
+            31 shmctl(id: u32, command: i32, status: Pointer<SegmentStatus>)
+                simulated(segments::shmctl(id, command, status));
             28 madvise(address: usize, size: usize, advice: i32) forwarded;
             27 mincore(address: usize, size: usize, pages: Word) forwarded;
             329 pkey_mprotect(address: usize, size: usize, protection: i32, key: i32) forwarded;
@@ -455,14 +466,9 @@ macro_rules! with_system_calls {
             304 open_by_handle_at() fails(PERM);
 
             // Few programs could go on after an error of these calls, and their verdict would mislead.
-            15 rt_sigreturn() refused;
-            29 shmget() refused;
-            30 shmat() refused;
-            31 shmctl() refused;
             64 semget() refused;
             65 semop() refused;
             66 semctl() refused;
-            67 shmdt() refused;
             68 msgget() refused;
             69 msgsnd() refused;
             70 msgrcv() refused;
@@ -477,7 +483,6 @@ macro_rules! with_system_calls {
             139 sysfs() refused;
             154 modify_ldt() refused;
             156 sysctl() refused;
-            158 arch_prctl() refused;
             174 create_module() refused;
             177 get_kernel_syms() refused;
             178 query_module() refused;

@@ -1,5 +1,5 @@
-//! Turns values into lines. A line is a word, a space, and the encoded value, in which line breaks are
-//! escaped.
+//! Turns values into lines. Such a line has a word of two bytes, the size of the encoded value, and that
+//! value, which can contain line breaks.
 
 use super::alloc::vec::Vec;
 
@@ -136,9 +136,12 @@ impl<T: Field> Field for Vec<T> {
     }
 }
 
-/// Both bytes are rare in text and in small numbers.
-const ESCAPE: u8 = 0xfe;
-const ESCAPED_BREAK: u8 = 0xfd;
+/// Begins each word. No text in UTF-8 has this byte.
+pub(super) const MARK: u8 = 0xff;
+const WORD_BYTES: usize = 2;
+const HEADER_BYTES: usize = WORD_BYTES + size_of::<u32>();
+
+pub(crate) type Word = [u8; WORD_BYTES];
 
 pub(crate) fn encode(value: &impl Field) -> Vec<u8> {
     let mut bytes = Vec::new();
@@ -150,42 +153,35 @@ pub(crate) fn decode<T: Field>(mut bytes: &[u8]) -> Option<T> {
     T::read(&mut bytes)
 }
 
-pub(crate) fn append_line(word: &[u8], value: &impl Field, lines: &mut Vec<u8>) {
-    lines.extend_from_slice(word);
+pub(crate) fn append_line(word: Word, value: &impl Field, lines: &mut Vec<u8>) {
+    let start = lines.len();
+    lines.extend_from_slice(&word);
+    0u32.write(lines);
+    value.write(lines);
 
-    for piece in encode(value).split_inclusive(|byte| [b'\n', ESCAPE].contains(byte)) {
-        match piece {
-            [plain @ .., b'\n'] => {
-                lines.extend_from_slice(plain);
-                lines.extend([ESCAPE, ESCAPED_BREAK]);
-            }
-            [.., ESCAPE] => {
-                lines.extend_from_slice(piece);
-                lines.push(ESCAPE);
-            }
-            _ => lines.extend_from_slice(piece),
-        }
-    }
-
+    let size = (lines.len() - start - HEADER_BYTES) as u32;
+    lines[start..][WORD_BYTES..HEADER_BYTES].copy_from_slice(&size.to_le_bytes());
     lines.push(b'\n');
 }
 
-/// Returns `None` unless the line begins with `word`. It has no line break.
-pub(crate) fn parse_line<T: Field>(word: &[u8], line: &[u8]) -> Option<T> {
-    let mut rest = line.strip_prefix(word)?;
-    let mut bytes = Vec::with_capacity(rest.len());
-
-    while let Some(index) = rest.iter().position(|byte| *byte == ESCAPE) {
-        bytes.extend_from_slice(&rest[..index]);
-        bytes.push(match *rest.get(index + 1)? {
-            ESCAPED_BREAK => b'\n',
-            other => other,
-        });
-        rest = &rest[index + 2..];
+/// Returns the position of the break behind the first line, which can also be text. The caller knows that
+/// it is not within the first `searched` bytes.
+pub(crate) fn find_end_of_line(bytes: &[u8], searched: usize) -> Option<usize> {
+    if bytes.first() != Some(&MARK) {
+        let offset = bytes[searched..].iter().position(|byte| *byte == b'\n');
+        return offset.map(|offset| searched + offset);
     }
 
-    bytes.extend_from_slice(rest);
-    decode(&bytes)
+    let end = HEADER_BYTES + decode::<u32>(bytes.get(WORD_BYTES..)?)? as usize;
+    (end < bytes.len()).then_some(end)
+}
+
+/// Returns `None` unless the line begins with `word`. It lacks its last break.
+pub(crate) fn parse_line<T: Field>(word: Word, line: &[u8]) -> Option<T> {
+    decode(
+        line.get(HEADER_BYTES..)
+            .filter(|_| line.starts_with(&word))?,
+    )
 }
 
 #[cfg(test)]
@@ -198,14 +194,18 @@ mod tests {
         let request = FileRequest::Write {
             file: [10, u64::MAX - 1],
             offset: 0xfdfe,
-            bytes: (0..=255).chain([ESCAPE, b'\n', ESCAPE]).collect(),
+            bytes: (0..=255).collect(),
         };
         let sent: (Slot, _) = (3, Request::File { request });
 
         let mut line = Vec::new();
         append_line(REQUEST, &sent, &mut line);
-        assert_eq!(line.pop(), Some(b'\n'));
-        assert!(!line.contains(&b'\n'));
+        assert!((0..line.len()).all(|size| find_end_of_line(&line[..size], 0).is_none()));
+
+        let end = line.len() - 1;
+        line.extend(b"idle\n");
+        assert_eq!(find_end_of_line(&line, 0), Some(end));
+        assert_eq!(find_end_of_line(&line.split_off(end + 1), 2), Some(4));
 
         assert_eq!(parse_line(REQUEST, &line), Some(sent));
         assert_eq!(parse_line::<(Slot, Request)>(REQUEST, &line[..40]), None);

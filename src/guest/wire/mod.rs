@@ -4,6 +4,7 @@
 //!   of a host. `encoding` turns them into lines.
 //! * `calls` declares each system call, and `errno` has their errors. `interfaces` has those of
 //!   the network.
+//! * `image` describes an executable.
 #![allow(dead_code, reason = "the library and the simulator each use a part")]
 
 extern crate alloc;
@@ -11,25 +12,28 @@ extern crate alloc;
 pub(crate) mod calls;
 mod encoding;
 mod errno;
+pub(crate) mod image;
 pub(crate) mod interfaces;
 
 use alloc::vec::Vec;
 
-use encoding::declare_enum;
 #[allow(
     unused_imports,
     reason = "the unit tests of the library use only a part"
 )]
-pub(crate) use encoding::{Field, append_line, declare_structs, decode, encode, parse_line};
+pub(crate) use encoding::{
+    Field, append_line, declare_structs, decode, encode, find_end_of_line, parse_line,
+};
+use encoding::{MARK, Word, declare_enum};
 pub(crate) use errno::Errno;
 
 /// Precedes the first turn.
-pub(crate) const SETUP: &[u8] = b"setup ";
-pub(crate) const REQUEST: &[u8] = b"request ";
+pub(crate) const SETUP: Word = [MARK, b'S'];
+pub(crate) const REQUEST: Word = [MARK, b'Q'];
 /// A request whose result the process already knows. It has no reply, which saves two context switches.
-pub(crate) const NOTICE: &[u8] = b"notice ";
+pub(crate) const NOTICE: Word = [MARK, b'N'];
 /// Answers a request. Before a turn, it only has news.
-pub(crate) const REPLY: &[u8] = b"reply ";
+pub(crate) const REPLY: Word = [MARK, b'R'];
 
 /// The most bytes that a process sends in notices between two replies, and the most in a preview.
 pub(crate) const MAX_NOTICED_BYTES: usize = 4_096;
@@ -45,6 +49,8 @@ pub(crate) const WORKING_FOLDER: &str = "/atropos/here/_/_/_/_/_/_";
 
 /// The folder within the real own folder that has `/proc`, `/sys` and `/dev/shm`.
 pub(crate) const SYSTEM_FOLDER: &str = "system";
+/// The folder within that one that has a file for each segment of shared memory.
+pub(crate) const SEGMENT_FOLDER: &str = "segments";
 
 /// The device of the host's disk. A server that finds its data on the device of `/dev/shm` takes the
 /// disk for memory.
@@ -109,6 +115,8 @@ declare_structs! {
         is_on_host: bool,
         /// True if the host runs further programs.
         has_neighbours: bool,
+        /// False for a server, which gets no messages on stdin.
+        has_input: bool,
         lists_calls: bool,
         /// Ends with zeros.
         host_name: [u64; 2],
@@ -123,6 +131,11 @@ declare_structs! {
         /// The real paths of [`OWN_FOLDER`] and [`PROGRAM_FOLDER`].
         own_folder: Vec<u8>,
         program_folder: Vec<u8>,
+        /// The real path of the first program.
+        executable: Vec<u8>,
+        image: image::Image,
+        /// True if `root` may need its right to read the files of other users.
+        reads_all_files: bool,
     }
 
     /// An IPv4 address with a port. In both, 0 means any.
@@ -146,6 +159,8 @@ declare_structs! {
         has_low_water: bool,
         /// True if sends of [`MAX_NOTICED_BYTES`] in all succeed, and change no event.
         has_spare_room: bool,
+        /// True if another process has the socket too, and so can change this state within a turn.
+        is_shared: bool,
     }
 
     /// A name in a folder, after a call has changed it.
@@ -187,6 +202,20 @@ declare_structs! {
         value: u64,
     }
 
+    /// Shared memory of System V. Times are seconds since 1970, or 0.
+    #[derive(Copy)]
+    struct SharedSegment {
+        key: i32,
+        size: u64,
+        mode: u32,
+        creator: u32,
+        last_user: u32,
+        attachments: u64,
+        attached: u64,
+        detached: u64,
+        changed: u64,
+    }
+
     struct Reply {
         /// 0 after a success.
         error: u16,
@@ -196,12 +225,19 @@ declare_structs! {
         states: Vec<SocketState>,
         /// All unread bytes of some of these sockets. Without them, a socket is only writable.
         previews: Vec<(SocketId, Vec<u8>)>,
+        /// The other processes of the program whose sockets have changed.
+        uninformed: Vec<Slot>,
+        /// True if another program may have changed a real descriptor or a shared futex. Only the news
+        /// before a turn say so.
+        has_foreign_changes: bool,
         /// The signals from other programs, each with its target as `kill` names it.
         signals: Vec<(i32, Signal)>,
         /// The syncs with the numbers up to this one have ended.
         ended_syncs: u64,
         /// False if `CheckSync` would succeed for all files, so that no process has to ask.
         has_failed_syncs: bool,
+        /// Until the end of the turn, writes to so many new pages fit on the disk.
+        spare_pages: u64,
         /// The time of the lock-step protocol at which a fault may next stop the host, or 0.
         next_stop: u64,
     }
@@ -211,6 +247,8 @@ declare_enum! {
     enum Request {
         File { request: FileRequest },
         Socket { socket: SocketId, request: SocketRequest },
+        /// `caller` is the id of the process.
+        Memory { caller: u32, request: MemoryRequest },
         /// `inode` is that of the real socket that stands for the simulated one. Returns its id.
         OpenSocket { inode: u64, protocol: Protocol, is_ipv6: bool },
         /// `was_passed` is true if the descriptor has come through a Unix socket.
@@ -219,7 +257,7 @@ declare_enum! {
         PassSocket { socket: SocketId, inode: u64 },
         /// The process has closed all other sockets.
         KeepSockets { sockets: Vec<SocketId> },
-        /// The child gets the sockets and the mappings of its parent.
+        /// The child gets the sockets, the mappings and the segments of its parent.
         Fork { child: Slot },
         /// The process is new, or has changed its group.
         Introduce { process: Neighbour },
@@ -230,8 +268,13 @@ declare_enum! {
         /// Sends a signal to processes of other programs. `target` is that of `kill`.
         Signal { target: i32, signal: Signal },
         EndProcess { process: Slot, real_id: u32 },
-        /// If the executable at this real path cannot be simulated, returns the reason as bytes.
-        CheckExecutable { path: Vec<u8> },
+        /// Returns the reason why the executable at this real path cannot be simulated, which is empty if
+        /// it can, and its image.
+        InspectExecutable { path: Vec<u8> },
+        /// Has real ids. Fails if the wait for a lock of a file closes a cycle. The owner 0 ends the wait.
+        AwaitLock { waiter: u32, owner: u32 },
+        /// The news before each turn are for this process from now on.
+        TakeTurns {},
         /// Only asks for the news.
         Refresh {},
         /// Another program of the host may wait for a Unix socket or a shared futex.
@@ -265,6 +308,21 @@ declare_enum! {
         CheckSync { file: Identity, since: u64 },
         /// Returns the total and the free bytes.
         MeasureSpace {},
+    }
+}
+
+declare_enum! {
+    enum MemoryRequest {
+        /// Has the arguments and the result of `shmget`.
+        Find { key: i32, size: u64, flags: u32 },
+        /// Returns the size.
+        Attach { id: u32, writes: bool },
+        Detach { id: u32 },
+        DetachAll {},
+        /// Returns an encoded [`SharedSegment`] as bytes.
+        Describe { id: u32 },
+        ChangeMode { id: u32, mode: u32 },
+        Remove { id: u32 },
     }
 }
 

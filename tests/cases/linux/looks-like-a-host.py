@@ -5,6 +5,7 @@ import ctypes
 import ctypes.util
 import os
 import pwd
+import signal
 import socket
 from pathlib import Path
 
@@ -58,6 +59,12 @@ if os.fork() == 0:
     assert f"socket:[{inode}]" in map(os.readlink, (parent / "fd").iterdir())
     os._exit(0)
 assert os.wait()[1] == 0
+
+assert os.stat("/atropos").st_mode & 0o777 == 0o755
+assert len(Path("/proc/self/limits").read_text().splitlines()) == 17
+
+status = dict(line.split(":\t") for line in Path("/proc/self/status").read_text().splitlines())
+assert int(status["SigCgt"], 16) == 1 << signal.SIGINT - 1 and status["Cpus_allowed_list"] == "0-1"
 
 # This starts `ldconfig`, which is a static executable.
 ctypes.util.find_library("c")

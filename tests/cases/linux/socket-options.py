@@ -42,3 +42,11 @@ for level, name, value, code in [
         raise SystemExit(f"the option {name} is accepted")
     except OSError as error:
         assert error.errno == code, error
+
+# A server of DNS asks at which address a datagram has arrived (ip(7)).
+IP_PKTINFO = 8
+udp = socket.socket(type=socket.SOCK_DGRAM)
+udp.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
+udp.bind(("127.0.0.1", 0))
+udp.sendto(b"a", ("127.0.0.1", udp.getsockname()[1]))
+assert udp.recvmsg(9, 99)[1] == [(0, IP_PKTINFO, bytes([1, 0, 0, 0, 127, 0, 0, 1, 127, 0, 0, 1]))]

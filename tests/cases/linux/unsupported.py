@@ -5,7 +5,7 @@ import contextlib
 import resource
 import socket
 
-IP_PKTINFO, IP_RECVERR = 8, 11
+IP_RECVERR, IP_RECVTTL = 11, 12
 
 resource.setrlimit(resource.RLIMIT_FSIZE, (1_000, 1_000))
 resource.setrlimit(resource.RLIMIT_NOFILE, (20, 20))
@@ -13,6 +13,6 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (20, 20))
 udp = socket.socket(type=socket.SOCK_DGRAM)
 udp.setsockopt(socket.IPPROTO_IP, IP_RECVERR, 1)
 with contextlib.suppress(OSError):
-    udp.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
+    udp.setsockopt(socket.IPPROTO_IP, IP_RECVTTL, 1)
 with contextlib.suppress(OSError):
     udp.sendto(b"a", socket.MSG_MORE, ("127.0.0.1", 7000))

@@ -100,6 +100,7 @@ fn calls_follow_their_man_pages() {
         "owner-of-lock.py",
         "lock-cycle.py",
         "polls-file.sh",
+        "ping-pong.sh",
         "socket-options.py",
         "kill-group.py",
         "write-with-dsync.py",
@@ -116,6 +117,76 @@ fn calls_follow_their_man_pages() {
             "{program}"
         );
     }
+}
+
+#[test]
+fn signals_and_segments_are_those_of_linux_also_in_a_static_executable() {
+    let Some(folder) = open_cases() else { return };
+
+    for name in ["handlers", "segments"] {
+        for linking in ["-pie", "-static"] {
+            let mut compiler = Command::new("cc");
+            compiler.args(["-pthread", linking, &format!("{name}.c"), "-lm", "-o", name]);
+            assert!(compiler.current_dir(&folder.0).status().unwrap().success());
+            assert!(
+                Command::new(folder.0.join(name))
+                    .status()
+                    .unwrap()
+                    .success()
+            );
+
+            write_scenario(&folder, name, "");
+            folder
+                .atropos("run test.toml --check-determinism")
+                .with(VALID);
+            assert!(
+                read_log(&folder).contains("exited with the code 0"),
+                "{name} {linking}"
+            );
+        }
+    }
+}
+
+#[test]
+fn segment_outlasts_a_kill_but_not_a_crash() {
+    let Some(folder) = open_cases() else { return };
+    let faults = "faults = [{ kind = 'kill', target = 0, at = '1s', for = '100ms' }, \
+                  { kind = 'crash', target = 0, at = '2s', for = '100ms' }]";
+    write_scenario(&folder, "stale-segment.py", faults);
+    folder.atropos("run test.toml").with(VALID);
+
+    let log = read_log(&folder);
+    let findings = log
+        .lines()
+        .filter_map(|line| line.strip_suffix(" segment")?.rsplit(' ').next());
+    assert_eq!(Vec::from_iter(findings), ["missing", "found", "missing"]);
+}
+
+#[test]
+fn removed_file_keeps_its_space_while_it_is_open() {
+    let Some(folder) = open_cases() else { return };
+    write_scenario(&folder, "removed-file.py", "servers.disk_bytes = 1_048_576");
+
+    folder.atropos("run test.toml").with(VALID);
+    assert!(
+        read_log(&folder).contains("exited with the code 0"),
+        "{}",
+        read_log(&folder)
+    );
+}
+
+#[test]
+fn cycle_of_locks_between_two_commands_is_a_deadlock() {
+    let Some(folder) = open_cases() else { return };
+    let processes = "servers.processes = ['{{ bin }} 0', '{{ bin }} 1']";
+    write_scenario(&folder, "lock-cycle-of-commands.py", processes);
+    folder.atropos("run test.toml").with(VALID);
+
+    let log = read_log(&folder);
+    assert!(
+        log.contains("1 gets EDEADL") && log.contains("0 has both locks"),
+        "{log}"
+    );
 }
 
 #[test]
@@ -180,6 +251,22 @@ fn crash_leaves_what_ext4_and_a_new_kernel_leave() {
             ))
             .with(code);
     }
+}
+
+#[test]
+fn damage_has_the_path_of_a_renamed_folder() {
+    let Some(folder) = open_cases() else { return };
+    let script = "[ -d db ] || { mkdir -p new/a; : >new/a/f; mv new db; sync; seq 9999 >>db/a/f; }";
+    folder.write("rename.sh", script);
+
+    let fault = "faults = [{ kind = 'crash', target = 0, at = '1s', for = '100ms' }]";
+    write_scenario(&folder, "rename.sh", fault);
+    folder.atropos("run test.toml").with(VALID);
+    assert!(
+        read_log(&folder).contains("`data/db/a/f`"),
+        "{}",
+        read_log(&folder)
+    );
 }
 
 #[test]

@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use super::failures::assert_no_survivor;
 use super::{find_check, has_interpreter, parse_results};
 use crate::folder::{Ended, Folder};
+use crate::support::root;
 
 const ECHO: &str =
     "maelstrom test -w echo --node-count 1 --time-limit 2 --set program.turn_timeout=10m";
@@ -65,6 +66,34 @@ fn calls_behave_as_on_linux_and_repeat() {
         1,
         "{log}"
     );
+}
+
+#[test]
+fn static_executable_runs_also_as_position_independent_code() {
+    for flag in ["-static", "-static-pie"] {
+        let folder = Folder::new("native");
+        let source = root().join("tests/cli/programs/native/ids.rs");
+
+        let mut rustc = Command::new("rustc");
+        rustc.args(["--edition=2024", "-Ctarget-feature=+crt-static", "-onode"]);
+        rustc.args((flag == "-static").then_some("-Crelocation-model=static"));
+        assert!(
+            rustc
+                .arg(source)
+                .current_dir(&folder.0)
+                .status()
+                .unwrap()
+                .success()
+        );
+        folder.write("run.sh", "./node correct; echo ended >&2");
+
+        for program in ["node correct", "run.sh"] {
+            let flags =
+                format!("-w unique-ids --node-count 1 --time-limit 1 --json --bin {program}");
+            let ended = folder.atropos(&format!("maelstrom test {flags}")).with(0);
+            assert_eq!(parse_results(&ended)["deterministic"], true, "{flag}");
+        }
+    }
 }
 
 #[test]
@@ -132,7 +161,7 @@ fn nothing_of_the_machine_reaches_the_program() {
 fn what_cannot_be_simulated_is_a_usage_error_in_every_command() {
     let folder = create_folder(&PROBE);
     let cases = [
-        ("shares", "n0 calls `shmget`, which atropos cannot simulate"),
+        ("queues", "n0 calls `msgget`, which atropos cannot simulate"),
         ("io-uring", "after it had tried `io_uring_setup`"),
         ("--set program.turn_timeout=1s counts", "let the loop yield"),
         ("--set program.turn_timeout=1s loops", "the loop is endless"),
@@ -238,9 +267,14 @@ fn program_without_the_library_is_a_usage_error() {
     let folder = create_folder(&PROBE);
     let builds = [
         (
-            "static",
+            "musl",
+            "-Wl,--dynamic-linker=/lib/ld-musl-x86_64.so.1",
+            "int main(void) {}",
+        ),
+        (
+            "cut",
             "-static -nostdlib",
-            "void _start(void) { for (;;); }",
+            "char data[99999] = {1}; void _start(void) {}",
         ),
         (
             "sanitized",
@@ -257,17 +291,17 @@ fn program_without_the_library_is_a_usage_error() {
         assert!(compiler.current_dir(&folder.0).status().unwrap().success());
     }
 
+    let cut = fs::File::options().write(true).open(folder.0.join("cut"));
+    cut.unwrap().set_len(20_000).unwrap();
+
     let cases = [
-        (
-            "static",
-            "",
-            "`static` is a static executable: link it dynamically",
-        ),
+        ("musl", "", "such as musl: link it statically"),
         (
             "a.sh",
-            "exec ./static",
-            "starts another program, but `static` is a static executable",
+            "exec ./musl",
+            "starts another program, but `musl` loads another C library",
         ),
+        ("cut", "", "`cut` is cut short or damaged"),
         ("sanitized", "", "has a sanitizer"),
         ("A.class", "class", "name a jar"),
         (

@@ -275,7 +275,7 @@ fn only_own_folders_change_their_time() {
 #[test]
 fn library_has_the_same_size_in_every_build() {
     let (_, log) = run_processes(&HOST, "['{{ bin }} library']", "");
-    assert!(log.contains("524288 bytes\n"), "{log}");
+    assert!(log.contains("1048576 bytes\n"), "{log}");
 }
 
 #[test]

@@ -71,7 +71,7 @@ pub(crate) fn add_status(process: &mut Process, signal: &mut Signal) {
 pub(crate) fn forget_ignored_children(process: &mut Process) {
     const SA_NOCLDWAIT: u64 = 2;
 
-    let action = process.child_action;
+    let action = *process.find_action(SIGCHLD);
     if action.handler == SIG_IGN || action.flags & SA_NOCLDWAIT != 0 {
         while let Ok(Some(_)) = find_ended_child(process, ANY, true) {}
     }

@@ -15,6 +15,7 @@ use crate::model::epoll::{EpollSet, SocketStates};
 use crate::model::output::OutputStream;
 use crate::model::scheduler::Wait;
 use crate::model::timers::TimerId;
+use crate::signal_descriptors::SignalSet;
 use crate::state::{Process, with};
 use crate::structures::Word;
 use crate::wire::{FileRequest, Identity, Request, SocketId};
@@ -30,6 +31,8 @@ pub(crate) enum Kind {
     Stream,
     /// An event descriptor that stands for the timer with this number.
     Timer(i32),
+    /// An event descriptor that stands for the `signalfd` with this number.
+    Signals(u32),
     /// A real socket, which reaches no other machine.
     LocalSocket,
     /// A simulated socket.
@@ -58,6 +61,9 @@ pub(crate) struct Descriptors {
     files: BTreeMap<i32, Rc<OpenFile>>,
     pub(crate) sockets: SocketStates,
     pub(crate) epoll_sets: BTreeMap<u64, EpollSet>,
+    pub(crate) signal_sets: BTreeMap<u32, SignalSet>,
+    /// Counts the changes that no other process can see.
+    pub(crate) private_changes: u64,
 }
 
 impl Descriptors {
@@ -65,9 +71,14 @@ impl Descriptors {
         self.files.get(&descriptor).map(|file| file.kind)
     }
 
+    pub(crate) fn list_kinds(&self) -> impl Iterator<Item = (i32, Kind)> {
+        let files = self.files.iter();
+        files.map(|(descriptor, file)| (*descriptor, file.kind))
+    }
+
     pub(crate) fn find_by_kind(&self, kind: Kind) -> Option<i32> {
-        let mut files = self.files.iter();
-        files.find_map(|(descriptor, file)| (file.kind == kind).then_some(*descriptor))
+        let mut kinds = self.list_kinds();
+        kinds.find_map(|(descriptor, own)| (own == kind).then_some(descriptor))
     }
 }
 
@@ -131,7 +142,7 @@ impl Process {
 
         let file = OpenFile {
             kind,
-            checked_syncs: Cell::new(self.node.ended_syncs),
+            checked_syncs: Cell::new(self.node.family.ended_syncs),
             was_emptied: Cell::new(false),
             name: OnceCell::new(),
         };
@@ -192,9 +203,10 @@ impl Process {
                 let request = FileRequest::CloseEmptied { file: identity };
                 self.give_notice(Request::File { request });
             }
-            Kind::Timer(_) | Kind::Epoll(_) | Kind::Socket(_)
+            Kind::Timer(_) | Kind::Signals(_) | Kind::Epoll(_) | Kind::Socket(_)
                 if table.find_by_kind(file.kind).is_some() => {}
             Kind::Timer(number) => drop(self.timers.remove(TimerId::Descriptor(number))),
+            Kind::Signals(id) => drop(table.signal_sets.remove(&id)),
             Kind::Epoll(id) => drop(table.epoll_sets.remove(&id)),
             Kind::Socket(id) => {
                 for set in table.epoll_sets.values_mut() {
@@ -244,11 +256,16 @@ pub(crate) fn release_awaited(process: &mut Process) {
 /// As on Linux, a call of another thread that waits on the file goes on (`man 2 close`).
 pub(crate) fn close(descriptor: i32) -> Result {
     with(|process| {
+        let kind = process.descriptors.find(descriptor);
         process.keep_open_for_waiters(descriptor);
         process.forget_descriptor(descriptor);
 
         let result = kernel::close(descriptor);
-        readiness::on_change(process);
+        match kind {
+            Some(Kind::File(_) | Kind::Other) => {}
+            Some(Kind::Socket(_)) => readiness::wake_ready_threads(process),
+            _ => readiness::on_change(process),
+        }
         result
     })
 }

@@ -5,6 +5,7 @@ use alloc::string::String;
 
 use crate::arguments::*;
 use crate::call::Call;
+use crate::context::Context;
 use crate::denials::{deny, refuse_call};
 use crate::descriptors::Kind;
 use crate::kernel::{Errno, Result};
@@ -13,12 +14,11 @@ use crate::model::clock::MICROSECOND;
 use crate::model::epoll::Event;
 use crate::model::scheduler::{Checkpoint, Interest};
 use crate::state::with;
-use crate::traps::Context;
 use crate::wire::calls::{Support, find_call, numbers as nr, with_system_calls};
 use crate::{
-    attributes, children, descriptors, epoll, exec, files, folders, futex, groups, host, kernel,
-    limits, locks, memory, opening, paths, pointer, processes, readiness, signals, sockets, status,
-    syncs, threads, time, timers, transfers, user,
+    attributes, children, delivery, descriptors, epoll, exec, files, folders, futex, groups, host,
+    kernel, limits, locks, memory, opening, paths, pointer, processes, readiness, segments,
+    signal_descriptors, signals, sockets, status, syncs, threads, time, timers, transfers, user,
 };
 
 pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
@@ -49,20 +49,12 @@ pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
 }
 
 fn schedule_and_execute(call: &Call, context: &mut Context) -> Result {
-    with(|process| process.running_thread().blocked_signals = context.blocked_signals);
     threads::count_call();
     threads::pass_checkpoint(classify_call(call));
 
-    loop {
-        let result = execute(call, context);
-        with(descriptors::release_awaited);
-
-        match (result, signals::deliver()) {
-            (Err(Errno::RESTART), true) => {}
-            (Err(Errno::RESTART), false) => return Err(Errno::INTR),
-            _ => return result,
-        }
-    }
+    let result = execute(call, context);
+    with(descriptors::release_awaited);
+    result
 }
 
 /// Races and crashes depend most on the calls whose effect other processes see.

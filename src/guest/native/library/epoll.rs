@@ -8,7 +8,7 @@ use crate::kernel::{self, Errno, Result};
 use crate::model::epoll::{DELETE, EpollSet, Event};
 use crate::model::scheduler::Interest;
 use crate::pointer::{Buffer, Pointer};
-use crate::readiness::{forward_change, wait_for_descriptor, wake_ready_threads};
+use crate::readiness::{forward_change, wait_for_descriptor, wake_after_news};
 use crate::state::with;
 use crate::{link, signals};
 
@@ -71,7 +71,7 @@ fn change_set(id: u64, change: impl FnOnce(&mut EpollSet) -> Result<()>) -> Resu
             ));
         }
 
-        wake_ready_threads(process);
+        wake_after_news(process);
         Ok(0)
     })
 }
@@ -112,19 +112,18 @@ pub(crate) fn wait(
 
     refuse_outdated_set(id);
 
+    let (is_starved, is_quiet) = with(|process| {
+        let changes = process.count_changes();
+        let set = process.descriptors.epoll_sets.entry(id).or_default();
+        (set.is_starved, set.quiet_since == Some(changes))
+    });
+
     let take_real = |room: Buffer<'_, Event>| match room.len() {
-        0 => Ok(0),
-        _ => kernel::take_events(descriptor, room),
+        1.. if !is_quiet => kernel::take_events(descriptor, room),
+        _ => Ok(0),
     };
     let take_simulated = |room: Buffer<'_, Event>| room.write(&take_socket_events(id, room.len()));
 
-    let is_starved = with(|process| {
-        process
-            .descriptors
-            .epoll_sets
-            .get(&id)
-            .is_some_and(|set| set.is_starved)
-    });
     let [first, second]: [Take<'_>; 2] = match is_starved {
         true => [&take_simulated, &take_real],
         false => [&take_real, &take_simulated],

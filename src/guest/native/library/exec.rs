@@ -8,16 +8,19 @@ use core::ffi::CStr;
 use crate::denials::deny;
 use crate::kernel::{self, AT_FDCWD, Errno, Result};
 use crate::link::Link;
-use crate::model::paths::read_interpreter;
+use crate::model::paths::{read_interpreter, split_name};
 use crate::paths::{self, Place, terminate, translate};
 use crate::signals::SIG_IGN;
 use crate::state::{Legacy, with};
-use crate::wire::Request;
-use crate::{futex, host, timers};
+use crate::wire::image::Image;
+use crate::wire::{self, Request};
+use crate::{futex, host, signal_descriptors, timers};
 
 pub(crate) const PRELOAD: &[u8] = b"LD_PRELOAD=";
 /// The path of [`link::LIBRARY_FILE`].
 pub(crate) const LIBRARY_PATH: &[u8] = b"/proc/self/fd/1023";
+/// The path of [`link::CARRIER_FILE`].
+const CARRIER_PATH: &CStr = c"/proc/self/fd/1016";
 /// The loader takes this byte for a separator, so it can pad the variable.
 pub(crate) const PADDING: u8 = b' ';
 const TUNABLES: &[u8] = b"GLIBC_TUNABLES=";
@@ -30,43 +33,54 @@ const STACK_TOP_BYTES: usize = 16 << 10;
 const LISTS_OF_LOADER: [&[u8]; 2] = [PRELOAD, b"LD_LIBRARY_PATH="];
 
 pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Result {
+    /// Linux follows as many scripts.
+    const MAX_SCRIPTS: usize = 5;
+
     let mut path = place.without_folder();
+    let mut name = match &place.given {
+        Some(given) if place.folder == AT_FDCWD => terminate(given),
+        _ => path.clone(),
+    };
+    let short_name = split_name(name.to_bytes()).1.to_vec();
     let mut arguments: Vec<CString> = given.iter().copied().map(CString::from).collect();
 
-    // The kernel would give a script its translated path as its name.
-    if let Some(name) = place
-        .given
-        .as_deref()
-        .filter(|name| *name != path.to_bytes())
-        && place.folder == AT_FDCWD
-        && let Some(mut words) = find_interpreter(&path)
-    {
+    // The kernel would give a script its translated path as its name, and its interpreter can be static.
+    for _ in 0..MAX_SCRIPTS {
+        let Some(mut words) = find_interpreter(&path) else {
+            break;
+        };
+
         path = translate(words[0].to_bytes());
-        words.push(terminate(name));
+        let interpreter = words[0].clone();
+        words.push(core::mem::replace(&mut name, interpreter));
         arguments.splice(..arguments.len().min(1), words);
     }
-    check_executable(&path)?;
+    let image = inspect_executable(&path)?;
 
     let variables: Vec<CString> = variables.iter().copied().map(translate_variable).collect();
     let [arguments, environment] =
         [&arguments, &variables].map(|texts| Vec::from_iter(texts.iter().map(CString::as_c_str)));
 
     with(|process| {
+        let own = process.running_thread().pending_signals.0.clone();
         let legacy = Legacy {
             heritage: process.heritage.clone(),
             backlog: process.link.backlog.clone(),
             alarm: timers::save_alarm(process),
-            ignores_children: process.child_action.handler == SIG_IGN,
+            ignored_signals: process.select_signals(|handler| handler == SIG_IGN),
+            blocked_signals: process.running_thread().blocked_signals,
+            pending_signals: [&own[..], &process.pending_signals.0].concat(),
+            signal_descriptors: signal_descriptors::list(process),
+            name: short_name,
+            image,
         };
-        legacy.save();
 
         futex::abandon_all_mutexes(process);
-        process.node.save();
         process.link.close();
 
         // The loader reads the cycle counter before the library can trap that.
         kernel::set_cycle_counter(true)?;
-        let error = execute(&mut process.link, &path, &arguments, &environment);
+        let error = execute(&mut process.link, legacy, &path, &arguments, &environment);
         kernel::set_cycle_counter(false)?;
 
         process.link.say(format_args!("hello"));
@@ -74,30 +88,48 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
     })
 }
 
-/// A server can often do without a helper that would escape the simulation, such as a static `ldconfig`.
-fn check_executable(path: &CStr) -> Result<()> {
+/// A server can often do without a helper that would escape the simulation.
+fn inspect_executable(path: &CStr) -> Result<Image> {
     const EXECUTE: u32 = 1;
     kernel::check_access(AT_FDCWD, path, EXECUTE, 0)?;
 
-    if !host::is_simulated() {
-        return Ok(());
+    let path = paths::find_real_path(path)?;
+    let reply = with(|process| process.request(Request::InspectExecutable { path }))?;
+    let (refusal, image): (Vec<u8>, Image) =
+        wire::decode(&reply.bytes).expect("the simulator inspects the file");
+
+    // For a node of Maelstrom, the simulator ends the run with this reason.
+    if refusal.is_empty() || !host::is_simulated() {
+        return Ok(image);
     }
 
-    let path = paths::find_real_path(path)?;
-    match &with(|process| process.request(Request::CheckExecutable { path }))?.bytes[..] {
-        [] => Ok(()),
-        why => deny(
-            format_args!(
-                "to start another program, but {}",
-                String::from_utf8_lossy(why)
-            ),
-            Errno::PERM,
-        ),
-    }
+    let why = String::from_utf8_lossy(&refusal);
+    deny(
+        format_args!("to start another program, but {why}"),
+        Errno::PERM,
+    )
 }
 
 /// Starts a program with this library. Returns only after an error.
-pub(crate) fn execute(link: &mut Link, path: &CStr, arguments: &[&CStr], given: &[&CStr]) -> Errno {
+pub(crate) fn execute(
+    link: &mut Link,
+    mut legacy: Legacy,
+    mut path: &CStr,
+    arguments: &[&CStr],
+    given: &[&CStr],
+) -> Errno {
+    let real_path = match paths::find_real_path(path) {
+        Ok(real_path) => real_path,
+        Err(error) => return error,
+    };
+
+    legacy.heritage.carried_file.clear();
+    if legacy.image.is_static {
+        legacy.heritage.carried_file.clone_from(&real_path);
+        path = CARRIER_PATH;
+    }
+    legacy.save();
+
     let mut environment = given.to_vec();
     let preloads = take_list(&mut environment, PRELOAD, LIBRARY_PATH);
     let mut preload = [PRELOAD, LIBRARY_PATH, &preloads].concat();
@@ -122,10 +154,6 @@ pub(crate) fn execute(link: &mut Link, path: &CStr, arguments: &[&CStr], given: 
     let preload = CString::new(preload).expect("the parts have no zero byte");
     environment.push(&preload);
 
-    let real_path = match paths::find_real_path(path) {
-        Ok(real_path) => real_path,
-        Err(error) => return error,
-    };
     link.say(format_args!("exec {}", String::from_utf8_lossy(&real_path)));
     kernel::execute(path, arguments, &environment)
 }

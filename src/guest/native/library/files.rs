@@ -3,13 +3,13 @@
 //! The real file is the page cache, so reads need no simulation. The simulator learns of each change,
 //! and knows what is on the disk.
 
-use crate::kernel::{self, ACCESS_MODE, Errno, O_APPEND, Result, SEEK_CUR};
+use crate::kernel::{self, ACCESS_MODE, Errno, O_APPEND, PAGE_BYTES, Result, SEEK_CUR};
 use crate::layouts::FileType;
 use crate::link::{self, request_file};
 use crate::opening::{SYNCS_EACH_WRITE, open_real_file};
 use crate::paths::Place;
-use crate::state::with;
-use crate::wire::{FileRequest, Identity};
+use crate::state::{Process, with};
+use crate::wire::{FileRequest, Identity, Request};
 use crate::{host, syncs};
 
 const MAX_BYTES_PER_REQUEST: usize = 1 << 20;
@@ -46,13 +46,8 @@ pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Pl
     while written < bytes.len() {
         let piece = &bytes[written..bytes.len().min(written + MAX_BYTES_PER_REQUEST)];
         let offset = start + written as u64;
-        let request = FileRequest::Write {
-            file,
-            offset,
-            bytes: piece.to_vec(),
-        };
-        let piece = match request_file(request) {
-            Ok(reply) => &piece[..reply.values[0] as usize],
+        let piece = match with(|process| report_write(process, file, offset, piece)) {
+            Ok(size) => &piece[..size],
             Err(error) if written == 0 => return Err(error),
             Err(_) => break,
         };
@@ -71,6 +66,25 @@ pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Pl
         syncs::sync_file(descriptor, true)?;
     }
     Ok(written)
+}
+
+/// Returns the number of bytes that fit on the disk.
+fn report_write(process: &mut Process, file: Identity, offset: u64, bytes: &[u8]) -> Result {
+    let request = FileRequest::Write {
+        file,
+        offset,
+        bytes: bytes.to_vec(),
+    };
+    let request = Request::File { request };
+
+    let max_pages = (bytes.len().div_ceil(PAGE_BYTES) + 1) as u64;
+    let Some(rest) = process.node.spare_pages.checked_sub(max_pages) else {
+        return Ok(process.request(request)?.values[0] as usize);
+    };
+
+    process.node.spare_pages = rest;
+    process.give_notice(request);
+    Ok(bytes.len())
 }
 
 pub(crate) fn truncate(place: &Place, size: u64) -> Result {

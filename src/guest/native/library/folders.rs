@@ -13,7 +13,8 @@ use crate::layouts::{FileStatus, FileType};
 use crate::link::request_file;
 use crate::model::paths::split_name;
 use crate::paths::{Place, terminate, translate};
-use crate::wire::{Entry, FileRequest, Identity};
+use crate::state::with;
+use crate::wire::{Entry, FileRequest, Identity, Request};
 
 const AT_SYMLINK_FOLLOW: usize = 0x400;
 const RENAME_EXCHANGE: usize = 2;
@@ -117,10 +118,11 @@ pub(crate) fn change(kind: Change, places: &[&Place], execute: impl FnOnce() -> 
     let before = matches!(kind, Change::Rename | Change::Exchange).then(|| [0, 1].map(read));
     let result = demand_room(execute())?;
 
-    request_file(FileRequest::Link {
+    let request = FileRequest::Link {
         entries: before.map_or_else(|| [read(0)].into(), |entries| swap_entries(entries, kind)),
         is_new_file: kind == Change::Create,
-    })?;
+    };
+    with(|process| process.give_notice(Request::File { request }));
     Ok(result)
 }
 

@@ -8,7 +8,7 @@ use crate::model::scheduler::{Checkpoint, ThreadId, Wait, Wakeup};
 use crate::pointer::Kept;
 use crate::state::{Process, with};
 use crate::structures::{RobustList, Word};
-use crate::{link, threads, time};
+use crate::{go, link, threads, time};
 
 const WAIT: i32 = 0;
 const WAKE: i32 = 1;
@@ -57,7 +57,8 @@ pub(crate) fn futex(
         }
         WAKE | WAKE_BITSET => {
             let woken = with(|process| {
-                process.node.family.changes += u64::from(is_shared);
+                process.node.family.changes.futexes += u64::from(is_shared);
+                go::count_wake(process);
                 wake(process, word.address(), count.max(1), bits)
             });
             threads::pass_checkpoint(Checkpoint::SystemCall);
@@ -144,7 +145,7 @@ pub(crate) fn abandon_mutexes(process: &mut Process, thread: ThreadId, list: Rob
 
         if state & !(HAS_WAITERS | OWNER_HAS_DIED) == thread {
             word.write_optional(state & HAS_WAITERS | OWNER_HAS_DIED);
-            process.node.family.changes += 1;
+            process.node.family.changes.futexes += 1;
             wake(process, word.address(), 1, u32::MAX);
         }
     }

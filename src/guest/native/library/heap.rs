@@ -13,7 +13,7 @@ use crate::wire::calls::numbers;
 const HEAP_BYTES: usize = 1 << 30;
 const MIN_BLOCK_BYTES: usize = 16;
 
-/// Only the thread with the baton allocates, and the baton orders all accesses.
+/// A process has one real thread, so nothing accesses it concurrently.
 struct Heap {
     /// The unused part of the mapping.
     next: AtomicUsize,
@@ -28,6 +28,10 @@ static HEAP: Heap = Heap {
     end: AtomicUsize::new(0),
     free: [const { AtomicPtr::new(null_mut()) }; usize::BITS as usize],
 };
+
+pub(crate) fn contains(address: usize) -> bool {
+    HEAP.end.load(Relaxed).wrapping_sub(address) <= HEAP_BYTES
+}
 
 impl Heap {
     fn take_unused(&self, size: usize) -> Option<*mut u8> {

@@ -7,8 +7,10 @@ use crate::layouts::SystemInformation;
 use crate::model::clock::{ClockKind, SECOND};
 use crate::model::signals::MAX_SIGNAL;
 use crate::model::system_files::{FREE_BYTES, RELEASE, VERSION};
+use crate::paths::terminate;
 use crate::pointer::{Buffer, Pointer};
 use crate::state::with;
+use crate::structures::Word;
 use crate::time;
 use crate::wire::MEMORY_BYTES;
 
@@ -65,8 +67,10 @@ pub(crate) fn getcpu(processor: Pointer<'_, u32>, node: Pointer<'_, u32>) -> Res
     Ok(0)
 }
 
-pub(crate) fn prctl(call: &Call, option: i32, argument: usize) -> Result {
+pub(crate) fn prctl(call: &Call, option: i32, argument: Word<'_>) -> Result {
     const PR_SET_PDEATHSIG: i32 = 1;
+    const PR_SET_NAME: i32 = 15;
+    const PR_GET_NAME: i32 = 16;
     const PR_SET_SECCOMP: i32 = 22;
     const PR_SET_TSC: i32 = 26;
     const PR_SET_CHILD_SUBREAPER: i32 = 36;
@@ -76,12 +80,33 @@ pub(crate) fn prctl(call: &Call, option: i32, argument: usize) -> Result {
         PR_SET_SECCOMP | PR_SET_TSC | PR_SET_SYSCALL_USER_DISPATCH => {
             refuse_call("prctl", "turn off the program's sandbox")
         }
-        PR_SET_PDEATHSIG if argument > MAX_SIGNAL as usize => Err(Errno::INVAL),
+        PR_SET_PDEATHSIG if argument.number() > MAX_SIGNAL as usize => Err(Errno::INVAL),
         PR_SET_PDEATHSIG => {
-            with(|process| process.member().signal_of_orphan = argument as u8);
+            with(|process| process.member().signal_of_orphan = argument.number() as u8);
             Ok(0)
         }
         PR_SET_CHILD_SUBREAPER => deny(format_args!("to adopt orphans"), Errno::INVAL),
+        PR_SET_NAME => name_thread(call),
+        PR_GET_NAME => {
+            let name = with(|process| process.running_thread().name);
+            argument
+                .pointer()
+                .write(name.unwrap_or_else(kernel::get_name))
+        }
         _ => call.forward(),
     }
+}
+
+/// The real name is that of the first thread.
+fn name_thread(call: &Call) -> Result {
+    let of_process = kernel::get_name();
+    call.forward()?;
+
+    with(|process| {
+        process.running_thread().name = Some(kernel::get_name());
+        match process.scheduler.running() == process.id {
+            true => Ok(0),
+            false => kernel::set_name(&terminate(&of_process)),
+        }
+    })
 }

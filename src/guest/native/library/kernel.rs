@@ -3,9 +3,10 @@
 use alloc::vec::Vec;
 use core::arch::global_asm;
 use core::ffi::CStr;
+use core::ops::Range;
 use core::sync::atomic::AtomicU32;
 
-use crate::layouts::{FileLock, FileStatus, MessageHeader, Plain, SignalAction, SignalInformation};
+use crate::layouts::{FileLock, FileStatus, MessageHeader, Plain, SignalAction, Time};
 use crate::model::epoll::Event;
 use crate::model::scheduler::Interest;
 use crate::pointer::{Buffer, Buffers};
@@ -15,6 +16,7 @@ use crate::wire::calls::numbers as nr;
 pub(crate) type Result<T = usize> = core::result::Result<T, Errno>;
 
 pub(crate) const O_WRONLY: usize = 1;
+pub(crate) const O_RDWR: usize = 2;
 pub(crate) const ACCESS_MODE: usize = 3;
 pub(crate) const O_CREAT: usize = 0o100;
 pub(crate) const O_TRUNC: usize = 0o1_000;
@@ -23,18 +25,25 @@ pub(crate) const O_NONBLOCK: usize = 0o4_000;
 pub(crate) const O_CLOEXEC: usize = 0o2_000_000;
 pub(crate) const O_PATH: usize = 0o10_000_000;
 
+pub(crate) const PAGE_BYTES: usize = 4_096;
+pub(crate) const PROT_READ: usize = 1;
+pub(crate) const PROT_WRITE: usize = 2;
+pub(crate) const PROT_EXEC: usize = 4;
+pub(crate) const MAP_SHARED: usize = 1;
+pub(crate) const MAP_PRIVATE: usize = 2;
+pub(crate) const MAP_FIXED: usize = 0x10;
+pub(crate) const MAP_ANONYMOUS: usize = 0x20;
+pub(crate) const MAP_FIXED_NOREPLACE: usize = 0x10_0000;
+
 pub(crate) const AT_FDCWD: i32 = -100;
 pub(crate) const AT_SYMLINK_NOFOLLOW: usize = 0x100;
 pub(crate) const AT_REMOVEDIR: usize = 0x200;
 pub(crate) const SEEK_SET: usize = 0;
 pub(crate) const SEEK_CUR: usize = 1;
 
-const MAX_PATH_BYTES: usize = 4_096;
+pub(crate) const MAX_PATH_BYTES: usize = 4_096;
 /// `struct sockaddr_storage`
 const MAX_ADDRESS_BYTES: usize = 128;
-
-/// The registers of a thread, in the order of `mcontext_t`.
-pub(crate) type Registers = [usize; 23];
 
 /// What `recvmsg` returns beside the bytes.
 #[derive(Default)]
@@ -46,8 +55,8 @@ pub(crate) struct Received {
 }
 
 global_asm!(
-    ".hidden atropos_calls_begin, atropos_syscall, atropos_clone, atropos_restorer, atropos_calls_end",
-    ".globl atropos_calls_begin, atropos_syscall, atropos_clone, atropos_restorer, atropos_calls_end",
+    ".hidden atropos_calls_begin, atropos_syscall, atropos_calls_end",
+    ".globl atropos_calls_begin, atropos_syscall, atropos_calls_end",
     "atropos_calls_begin:",
     // The arguments are the number, and a pointer to six words.
     "atropos_syscall:",
@@ -62,27 +71,6 @@ global_asm!(
     "syscall",
     "ret",
     ".cfi_endproc",
-    // The new thread skips the red zone of its stack, and calls the function with the argument.
-    "atropos_clone:",
-    "mov r9, r8",
-    "mov r8, rdx",
-    "mov rdx, rcx",
-    "mov eax, {clone}",
-    "syscall",
-    "test rax, rax",
-    "jz 2f",
-    "ret",
-    "2:",
-    "sub rsp, 128",
-    "and rsp, -16",
-    "mov rdi, r9",
-    "call rdx",
-    "ud2",
-    // Unwinders recognise the frame of a signal by exactly these two instructions.
-    "atropos_restorer:",
-    "mov rax, {sigreturn}",
-    "syscall",
-    "ud2",
     "atropos_calls_end:",
     // The precompiled crate `alloc` names these two symbols, although nothing unwinds. They must
     // not replace those of the program.
@@ -91,21 +79,11 @@ global_asm!(
     "rust_eh_personality:",
     "_Unwind_Resume:",
     "ud2",
-    clone = const nr::clone,
-    sigreturn = const nr::rt_sigreturn,
 );
 
 unsafe extern "C" {
     fn atropos_calls_begin();
     fn atropos_syscall(number: usize, arguments: &[usize; 6]) -> isize;
-    fn atropos_clone(
-        flags: usize,
-        stack: usize,
-        tls: usize,
-        entry: usize,
-        argument: usize,
-    ) -> isize;
-    fn atropos_restorer();
     fn atropos_calls_end();
 }
 
@@ -156,18 +134,18 @@ integer_calls! {
     /// `F_DUPFD` or `F_DUPFD_CLOEXEC`.
     fn duplicate_to_lowest(from: i32, closes_at_exec: bool) = fcntl[from, if closes_at_exec { 1_030 } else { 0 }, 0];
     fn get_descriptor_flags(descriptor: i32) = fcntl[descriptor, 1];
+    fn set_descriptor_flags(descriptor: i32, flags: usize) = fcntl[descriptor, 2, flags];
     fn get_status_flags(descriptor: i32) = fcntl[descriptor, 3];
     fn set_status_flags(descriptor: i32, flags: usize) = fcntl[descriptor, 4, flags];
     fn create_event_descriptor(flags: usize) = eventfd2[0, flags];
     fn get_real_process_id() = getpid[];
-    fn get_real_thread_id() = gettid[];
     /// Takes effect at the next `execve`.
     fn disable_address_randomization() = personality[0x0004_0000];
     /// If the counter is not readable, `rdtsc` causes a SIGSEGV (`PR_SET_TSC`).
     fn set_cycle_counter(is_readable: bool) = prctl[26, if is_readable { 1 } else { 2 }];
     /// The child continues with a copy of the memory, and of the calling thread.
     fn fork() = fork[];
-    fn kill(real_id: usize) = kill[real_id, 9];
+    fn kill(real_id: usize, signal: i32) = kill[real_id, signal];
     /// The descriptor becomes readable when the process has ended and has closed its files.
     fn open_process(real_id: usize) = pidfd_open[real_id, 0];
     fn create_unix_socket(kind: usize) = socket[1, kind, 0];
@@ -487,14 +465,21 @@ pub(crate) fn receive_message(
     })
 }
 
-/// Returns the name of the running thread, with zeros after it.
-pub(crate) fn get_thread_name() -> [u8; 16] {
+/// Returns the name of the process, with zeros after it.
+pub(crate) fn get_name() -> [u8; 16] {
     const PR_GET_NAME: usize = 16;
     let mut name = [0; 16];
 
     // SAFETY: the kernel writes 16 bytes.
     let _ = unsafe { syscall(nr::prctl, [PR_GET_NAME, address_of_mut(&mut name)]) };
     name
+}
+
+pub(crate) fn set_name(name: &CStr) -> Result {
+    const PR_SET_NAME: usize = 15;
+
+    // SAFETY: the kernel only reads the name.
+    unsafe { syscall(nr::prctl, [PR_SET_NAME, address_of(name)]) }
 }
 
 /// Returns the address that the running thread has passed to `set_robust_list`.
@@ -564,19 +549,23 @@ pub(crate) fn wait_for_any(interests: &mut [Interest]) {
     while unsafe { syscall(nr::poll, arguments) } == Err(Errno::INTR) {}
 }
 
-/// Maps the first page of a file, which all processes of a node share.
-pub(crate) fn map_shared_words(descriptor: i32) -> Result<&'static [AtomicU32; 1_024]> {
-    const READ_AND_WRITE: usize = 3;
-    const SHARED: usize = 1;
-    let arguments = [0, 4_096, READ_AND_WRITE, SHARED, descriptor as usize, 0];
+/// Calls `mmap`. `rights` and `flags` are its bits.
+///
+/// # Safety
+/// With `MAP_FIXED`, no Rust code may refer to the memory that the mapping replaces.
+pub(crate) unsafe fn map(
+    pages: Range<usize>,
+    [rights, flags]: [usize; 2],
+    (descriptor, offset): (i32, usize),
+) -> Result {
+    let file = descriptor as usize;
 
-    // SAFETY: a mapping without a fixed address replaces nothing. It has the size of the result, is
-    // never removed, and is only accessed atomically.
+    // SAFETY: the caller vouches for the place.
     unsafe {
-        Ok(&*core::ptr::with_exposed_provenance(syscall(
+        syscall(
             nr::mmap,
-            arguments,
-        )?))
+            [pages.start, pages.len(), rights, flags, file, offset],
+        )
     }
 }
 
@@ -606,11 +595,12 @@ pub(crate) fn set_limit(resource: usize, limit: u64) -> Result {
     unsafe { syscall(nr::setrlimit, [resource, address_of(&limits)]) }
 }
 
-/// Waits until a wake, unless `word` differs from `value`. The futex is not private, because the
-/// kernel wakes such a futex in [`exit_thread`].
-pub(crate) fn wait_on_futex(word: &AtomicU32, value: u32) {
-    // SAFETY: the kernel only reads `word`.
-    let _ = unsafe { syscall(nr::futex, [address_of(word), 0, value as usize]) };
+/// Waits in real time until a wake, unless `word` differs from `value`.
+pub(crate) fn wait_on_futex(word: &AtomicU32, value: u32, timeout: Option<&Time>) -> Result {
+    let timeout = timeout.map_or(0, address_of);
+
+    // SAFETY: the kernel only reads `word` and the time.
+    unsafe { syscall(nr::futex, [address_of(word), 0, value as usize, timeout]) }
 }
 
 pub(crate) fn wake_futex(word: &AtomicU32) {
@@ -618,36 +608,11 @@ pub(crate) fn wake_futex(word: &AtomicU32) {
     let _ = unsafe { syscall(nr::futex, [address_of(word), 1, 1]) };
 }
 
-/// When the thread no longer uses its stack, the kernel writes 0 to `word` and wakes its futex.
-pub(crate) fn exit_thread(word: &'static AtomicU32) -> ! {
-    // SAFETY: `word` is atomic, and lives forever. The library has no references into the stack.
-    unsafe {
-        let _ = syscall(nr::set_tid_address, [address_of(word)]);
-        let _ = syscall(nr::exit, [0]);
-    }
-    unreachable!("the thread has ended");
-}
-
 pub(crate) fn exit_process(code: i32) -> ! {
     loop {
         // SAFETY: no code runs afterwards.
         let _ = unsafe { syscall(nr::exit_group, [code as usize]) };
     }
-}
-
-/// Starts a thread that calls `entry` with `argument`.
-///
-/// # Safety
-/// `stack` must be the top of unused memory, and `tls` a block of thread-local storage.
-pub(crate) unsafe fn clone_thread<T>(
-    [flags, stack, tls]: [usize; 3],
-    entry: unsafe extern "C" fn(*mut T) -> !,
-    argument: *mut T,
-) -> Result {
-    let argument = argument.expose_provenance();
-
-    // SAFETY: the new thread uses only the stack, for which the caller vouches.
-    decode_result(unsafe { atropos_clone(flags, stack, tls, entry as usize, argument) })
 }
 
 /// Returns only after an error.
@@ -675,26 +640,12 @@ pub(crate) fn wait_for_child(real_id: usize) -> i32 {
     status
 }
 
-pub(crate) fn get_signal_action(signal: i32) -> Result<SignalAction> {
-    let mut action = SignalAction::default();
-
-    // SAFETY: `SignalAction` has the layout that the kernel writes.
-    unsafe {
-        syscall(
-            nr::rt_sigaction,
-            [signal as usize, 0, address_of_mut(&mut action), 8],
-        )
-    }?;
-    Ok(action)
-}
-
-/// The handler returns through this file, because the kernel would trap its own `rt_sigreturn`.
+/// No real handler returns, but the kernel demands an address for that.
 pub(crate) fn set_signal_action(signal: i32, mut action: SignalAction) -> Result {
     const SA_RESTORER: u64 = 0x0400_0000;
     action.flags |= SA_RESTORER;
-    action.restorer = atropos_restorer as *const () as usize;
 
-    // SAFETY: the handler is one of `traps`, or one that the program has chosen for itself.
+    // SAFETY: the only handler is that of `traps`.
     unsafe {
         syscall(
             nr::rt_sigaction,
@@ -710,25 +661,9 @@ pub(crate) fn set_signal_mask(mask: u64) {
     let _ = unsafe { syscall(nr::rt_sigprocmask, [SIG_SETMASK, address_of(&mask), 0, 8]) };
 }
 
-/// Returns a `stack_t`.
-pub(crate) fn get_signal_stack() -> [usize; 3] {
-    let mut stack = [0; 3];
-
-    // SAFETY: `stack_t` has three words.
-    let _ = unsafe { syscall(nr::sigaltstack, [0, address_of_mut(&mut stack)]) };
-    stack
-}
-
-/// Sends a signal to this thread. Its handler runs before the function returns.
-pub(crate) fn raise(information: &SignalInformation) -> Result {
-    let signal = information.signal as usize;
-    let (process, thread) = (get_real_process_id()?, get_real_thread_id()?);
-
-    // SAFETY: the kernel only reads `information`.
-    unsafe {
-        syscall(
-            nr::rt_tgsigqueueinfo,
-            [process, thread, signal, address_of(information)],
-        )
-    }
+/// # Safety
+/// Nothing else may ever use this memory.
+pub(crate) unsafe fn set_signal_stack(start: usize, size: usize) -> Result {
+    // SAFETY: the kernel reads a `stack_t`, for whose memory the caller vouches.
+    unsafe { syscall(nr::sigaltstack, [address_of(&[start, 0, size]), 0]) }
 }

@@ -130,6 +130,52 @@ declare_layouts! {
         reserved: [u64; 12],
     }
 
+    /// `struct signalfd_siginfo`
+    struct SignalRecord[128] {
+        signal: i32,
+        error: i32,
+        code: i32,
+        sender: u32,
+        user: u32,
+        descriptor: i32,
+        timer: u32,
+        band: u32,
+        overruns: u32,
+        trap: u32,
+        status: i32,
+        number: i32,
+        value: u64,
+        reserved: [u64; 9],
+    }
+
+    /// The kernel's `struct ucontext`.
+    struct SignalContext[304] {
+        flags: usize,
+        link: usize,
+        signal_stack: [usize; 3],
+        registers: [usize; 23],
+        /// The address of the registers of floating point and of vectors.
+        vectors: usize,
+        reserved: [usize; 8],
+        blocked: u64,
+    }
+
+    /// `struct shmid64_ds`
+    struct SegmentStatus[112] {
+        key: i32,
+        /// The user and the group of the owner, and those of the creator.
+        owners: [u32; 4],
+        mode: u32,
+        unused: [u64; 3],
+        size: u64,
+        /// The seconds of the last attachment, detachment and change.
+        times: [u64; 3],
+        creator: u32,
+        last_user: u32,
+        attachments: u64,
+        reserved: [u64; 2],
+    }
+
     /// The beginning of `struct sigevent`.
     struct SignalEvent[24] {
         value: u64,

@@ -12,13 +12,15 @@
 //!                               └▶ denied, or refused, which ends the run
 //! ```
 //!
-//! Threads and processes are real, but only the thread with the *baton* runs. When no thread of a
-//! process can run, `turns` runs another process or ends the turn.
+//! One real thread runs all threads of a process. Processes are real, but only the one with the *baton*
+//! runs. When none of its threads can run, `turns` runs another process or ends the turn.
 //!
 //! * `wire/calls.rs` declares each call and names its handler. Start reading there.
 //! * `model` has the scheduler, the clock and the other logic. It is safe code without system calls.
 //! * `start` prepares a process, and `state` holds what the library knows about it.
-//! * `traps`, `vdso` and `hooks` are the entries from the program.
+//! * `loader` maps a static executable, and `go` adapts the runtime of Go.
+//! * `traps`, `vdso` and `hooks` are the entries from the program. A trap works on one of the `stacks`,
+//!   and returns to its `context`, or to a handler of `delivery`.
 //! * `arguments`, `pointer`, `structures` and `layouts` make typed values of the program's registers.
 //!   Only they can turn a number into a pointer, so the handlers are safe code.
 //! * `kernel` has the library's own system calls, and `heap` its memory.
@@ -37,6 +39,9 @@ mod attributes;
 #[allow(unsafe_code)]
 mod call;
 mod children;
+#[allow(unsafe_code)]
+mod context;
+mod delivery;
 mod denials;
 mod descriptors;
 #[allow(unsafe_code)]
@@ -46,6 +51,8 @@ mod exec;
 mod files;
 mod folders;
 mod futex;
+#[allow(unsafe_code)]
+mod go;
 mod groups;
 #[allow(unsafe_code)]
 mod heap;
@@ -59,6 +66,8 @@ mod kernel;
 mod layouts;
 mod limits;
 mod link;
+#[allow(unsafe_code)]
+mod loader;
 mod locks;
 mod memory;
 #[forbid(unsafe_code)]
@@ -69,8 +78,13 @@ mod paths;
 mod pointer;
 mod processes;
 mod readiness;
+#[allow(unsafe_code)]
+mod segments;
+mod signal_descriptors;
 mod signals;
 mod sockets;
+#[allow(unsafe_code)]
+mod stacks;
 #[allow(unsafe_code)]
 mod start;
 #[allow(unsafe_code)]

@@ -20,8 +20,8 @@ const FIRST_SPARE: i32 = 997;
 pub(crate) const LAST_SYSTEM_FILE: i32 = 1_012;
 /// The three folders of `Anchor`.
 pub(crate) const FIRST_ANCHOR: i32 = 1_013;
-/// Another process returns the baton to the first one through this event descriptor.
-pub(crate) const RETURN_OF_BATON: i32 = 1_016;
+/// The executable within which a static one runs.
+pub(crate) const CARRIER_FILE: i32 = 1_016;
 pub(crate) const FROM_SIMULATOR: i32 = 1_017;
 pub(crate) const TO_SIMULATOR: i32 = 1_018;
 /// Ends of the pipes that are the program's stdin and stdout.
@@ -71,9 +71,8 @@ impl Link {
         let mut searched = 0;
 
         loop {
-            let new_bytes = &self.received[searched..self.received_size];
-            if let Some(offset) = new_bytes.iter().position(|byte| *byte == b'\n') {
-                let end = searched + offset;
+            let bytes = &self.received[..self.received_size];
+            if let Some(end) = wire::find_end_of_line(bytes, searched) {
                 let line = self.received[..end].to_vec();
 
                 self.received.copy_within(end + 1..self.received_size, 0);
@@ -118,7 +117,7 @@ impl Process {
 
         self.accept_news(&mut reply);
         if !reply.states.is_empty() {
-            readiness::wake_ready_threads(self);
+            readiness::wake_after_news(self);
         }
         reply.into_result()
     }
@@ -132,11 +131,10 @@ impl Process {
     pub(crate) fn give_notice(&mut self, request: Request) {
         let lines = &mut self.link.output.unsent;
         wire::append_line(wire::NOTICE, &(self.slot, request), lines);
-    }
 
-    /// True if no other process can change what the last reply has said about a socket.
-    pub(crate) fn has_sockets_alone(&self) -> bool {
-        self.node.announced_changes.is_none() && !self.node.family.has_others()
+        if lines.len() >= CHUNK_BYTES {
+            self.link.flush();
+        }
     }
 
     pub(crate) fn accept_news(&mut self, reply: &mut Reply) {
@@ -147,9 +145,20 @@ impl Process {
         self.descriptors.sockets.extend(states);
 
         // Only a turn ends a sync, so no waiting thread misses this.
-        self.node.ended_syncs = reply.ended_syncs;
+        self.node.family.ended_syncs = reply.ended_syncs;
         self.node.has_failed_syncs = reply.has_failed_syncs;
         self.node.next_stop = reply.next_stop;
+        self.node.spare_pages = reply.spare_pages;
+
+        let family = &mut self.node.family;
+        for slot in &reply.uninformed {
+            family.members[*slot].has_news = true;
+        }
+        family.members[self.slot].has_news = false;
+
+        if reply.has_foreign_changes {
+            family.changes.count_both();
+        }
 
         for (target, signal) in core::mem::take(&mut reply.signals) {
             let _ = self.node.family.send(target, signal);
@@ -168,11 +177,10 @@ pub(crate) fn refuse(reason: fmt::Arguments<'_>) -> ! {
     kernel::exit_process(EXIT_CODE_OF_REFUSAL)
 }
 
-/// Another thread may be running, so this function must not allocate.
-pub(crate) fn refuse_without_baton() -> ! {
+/// The signal can have interrupted the library, so this function must not allocate.
+pub(crate) fn refuse_foreign_signal() -> ! {
     write_to_simulator(
-        b"refused ran code while its thread was not scheduled, as after a signal from outside: \
-          send no signals to a node\n",
+        b"refused got a signal from outside the simulation: send no signals to a node\n",
     );
     kernel::exit_process(EXIT_CODE_OF_REFUSAL)
 }

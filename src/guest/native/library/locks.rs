@@ -3,9 +3,9 @@
 use crate::kernel::{self, Errno, LockCommand, Result};
 use crate::layouts::FileLock;
 use crate::model::clock::MILLISECOND;
-use crate::model::family::LockWait;
-use crate::state::with;
+use crate::state::{Process, with};
 use crate::structures::Word;
+use crate::wire::Request;
 use crate::{groups, host, link, threads};
 
 pub(crate) fn flock(descriptor: i32, operation: i32) -> Result {
@@ -57,6 +57,8 @@ const UNLOCKED: i16 = 2;
 
 /// Only for these locks, Linux detects deadlocks (`man 2 fcntl_locking`).
 fn take_for_process(descriptor: i32, lock: FileLock) -> Result {
+    let mut has_waited = false;
+
     let result = wait_for_lock(|| {
         let result = kernel::control_lock(descriptor, LockCommand::Take, &mut { lock });
         if result != Err(Errno::AGAIN) {
@@ -66,24 +68,22 @@ fn take_for_process(descriptor: i32, lock: FileLock) -> Result {
         let mut obstacle = lock;
         kernel::control_lock(descriptor, LockCommand::Test, &mut obstacle)?;
 
-        with(|process| {
-            let now = process.node.clock.now;
-            let wait = &mut process.member().lock_wait;
-            *wait = Some(LockWait {
-                owner: obstacle.owner.cast_unsigned(),
-                first_attempt: wait.map_or(now, |wait| wait.first_attempt),
-                last_attempt: now,
-            });
-
-            match process.node.family.has_caused_deadlock(process.slot) {
-                true => Err(Errno::DEADLK),
-                false => result,
-            }
-        })
+        let owner = obstacle.owner.cast_unsigned();
+        has_waited = true;
+        with(|process| report_wait(process, owner)).and(result)
     });
 
-    with(|process| process.member().lock_wait = None);
+    if has_waited {
+        with(|process| report_wait(process, 0))?;
+    }
     result
+}
+
+/// Fails if the wait has closed a cycle.
+fn report_wait(process: &mut Process, owner: u32) -> Result<()> {
+    let waiter = process.member().real_id;
+    process.request(Request::AwaitLock { waiter, owner })?;
+    Ok(())
 }
 
 /// The owner can be another program of the host, whose calls this one does not see.

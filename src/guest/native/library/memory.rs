@@ -4,23 +4,19 @@ use core::ops::Range;
 
 use crate::call::Call;
 use crate::descriptors::Kind;
-use crate::kernel::{Errno, Result};
+use crate::kernel::{Errno, MAP_ANONYMOUS, MAP_SHARED, PAGE_BYTES, PROT_WRITE, Result};
 use crate::state::{Process, with};
 use crate::wire::{FileRequest, Request};
-use crate::{link, syncs};
+use crate::{link, segments, syncs};
 
-const PAGE_BYTES: usize = 4_096;
-const PROT_WRITE: i32 = 2;
-const MAP_SHARED: i32 = 1;
-const MAP_ANONYMOUS: i32 = 0x20;
-const MAP_HUGETLB: i32 = 0x4_0000;
+const MAP_HUGETLB: usize = 0x4_0000;
 const MS_SYNC: i32 = 4;
 
 pub(crate) fn mmap(
     call: &Call,
     size: usize,
-    protection: i32,
-    flags: i32,
+    protection: usize,
+    flags: usize,
     descriptor: i32,
 ) -> Result {
     // The real machine may have such pages.
@@ -44,7 +40,9 @@ pub(crate) fn mmap(
 
 pub(crate) fn munmap(call: &Call, address: usize, size: usize) -> Result {
     change_mappings(call, |process, _| {
-        process.mappings.remove(&find_pages(address, size))
+        let pages = find_pages(address, size);
+        process.mappings.remove(&pages);
+        segments::forget_attachments(process, &pages);
     })
 }
 
@@ -55,7 +53,7 @@ pub(crate) fn mremap(call: &Call, address: usize, size: usize, new_size: usize) 
     })
 }
 
-pub(crate) fn mprotect(call: &Call, address: usize, size: usize, protection: i32) -> Result {
+pub(crate) fn mprotect(call: &Call, address: usize, size: usize, protection: usize) -> Result {
     change_mappings(call, |process, _| {
         if protection & PROT_WRITE != 0 {
             process.mappings.allow_writes(&find_pages(address, size));

@@ -186,6 +186,7 @@ pub(crate) fn getcwd(buffer: Buffer<'_>) -> Result {
     let name = terminate(&rename_working_folder(expected)?);
 
     match name.to_bytes_with_nul() {
+        name if name.len() > kernel::MAX_PATH_BYTES => Err(Errno::NAMETOOLONG),
         name if name.len() > buffer.len() => Err(Errno::RANGE),
         name => buffer.write(name),
     }
@@ -217,9 +218,9 @@ fn rename_working_folder(expected: Vec<u8>) -> Result<Vec<u8>> {
     };
 
     with(|process| {
-        process.heritage.working_folder = match is_right {
-            true => expected,
-            false => process.hide_real_path(&read_real_working_folder()?),
+        process.heritage.working_folder = match (!is_right).then(read_real_working_folder) {
+            None | Some(Err(Errno::NAMETOOLONG)) => expected,
+            Some(real) => process.hide_real_path(&real?),
         };
         Ok(process.heritage.working_folder.clone())
     })

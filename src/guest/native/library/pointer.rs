@@ -171,13 +171,24 @@ impl<'a> Buffers<'a> {
         Buffers(rest)
     }
 
+    /// Omits the buffers that the heap could not take, which makes a write short.
     pub(crate) fn gather(&self) -> Result<Cow<'a, [u8]>> {
-        if let [buffer] = self.0[..] {
-            return buffer.read().map(Cow::Borrowed);
+        const MAX_BYTES: usize = 64 << 20;
+
+        let mut pieces = Vec::new();
+        let mut size = 0usize;
+        for buffer in self.0.iter().filter(|buffer| buffer.count > 0) {
+            size = size.saturating_add(buffer.count);
+            if size > MAX_BYTES && !pieces.is_empty() {
+                break;
+            }
+            pieces.push(buffer.read()?);
         }
 
-        let pieces = self.0.iter().map(|buffer| buffer.read());
-        Ok(pieces.collect::<Result<Vec<_>>>()?.concat().into())
+        match pieces[..] {
+            [piece] => Ok(piece.into()),
+            _ => Ok(pieces.concat().into()),
+        }
     }
 
     /// Writes as many bytes as fit, and returns their number.

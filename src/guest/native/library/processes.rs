@@ -2,22 +2,22 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use core::mem::take;
 
+use crate::context::Context;
 use crate::kernel::{self, Errno, Result};
-use crate::layouts::{SignalAction, SignalInformation};
+use crate::layouts::SignalAction;
 use crate::model::clock::ClockKind;
 use crate::model::family::FIRST;
 use crate::model::scheduler::{Scheduler, ThreadId, Wait};
 use crate::model::signals::SIGKILL;
 use crate::model::timers::Timers;
 use crate::pointer::Kept;
-use crate::state::{Process, with};
+use crate::signals::SIG_IGN;
+use crate::state::{self, Process, with};
 use crate::structures::CloneRequest;
 use crate::threads::{self, CLONE_THREAD};
-use crate::traps::Context;
 use crate::wire::{Request, Slot};
-use crate::{descriptors, futex, link, turns};
+use crate::{descriptors, futex, link, signal_descriptors, turns};
 
 /// SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.
 const SIGNALS_OF_CRASHES: [i32; 5] = [4, 6, 7, 8, 11];
@@ -35,7 +35,6 @@ pub(crate) struct BorrowedStack {
 pub(crate) fn clone(request: &CloneRequest, context: &mut Context) -> Result {
     const CLONE_VM: usize = 0x100;
     const CLONE_VFORK: usize = 0x4000;
-    /// Would reset the handlers of signals. The child of `posix_spawn` has all signals blocked.
     const CLONE_CLEAR_SIGHAND: usize = 1 << 32;
     const EXIT_SIGNAL: usize = 0xff;
 
@@ -46,8 +45,8 @@ pub(crate) fn clone(request: &CloneRequest, context: &mut Context) -> Result {
 
     let holds_parent = flags & CLONE_VFORK != 0;
     let known = match holds_parent {
-        true => EXIT_SIGNAL | CLONE_VFORK | CLONE_VM | CLONE_CLEAR_SIGHAND,
-        false => EXIT_SIGNAL,
+        true => EXIT_SIGNAL | CLONE_CLEAR_SIGHAND | CLONE_VFORK | CLONE_VM,
+        false => EXIT_SIGNAL | CLONE_CLEAR_SIGHAND,
     };
     if flags & !known != 0 {
         link::refuse(format_args!(
@@ -61,12 +60,16 @@ pub(crate) fn clone(request: &CloneRequest, context: &mut Context) -> Result {
     let id = start_child(holds_parent, borrowed, |child| {
         request.write_id_for_child(child.id);
         child.running_thread().end_marker = request.find_end_marker();
+
+        if flags & CLONE_CLEAR_SIGHAND != 0 {
+            child.ignore_only(child.select_signals(|handler| handler == SIG_IGN));
+        }
     })?;
 
     if id != 0 {
         request.write_id_for_parent(id as ThreadId);
-    } else if request.stack() != 0 {
-        context.set_stack_pointer(request.stack());
+    } else {
+        context.follow_request(request);
     }
     Ok(id)
 }
@@ -86,7 +89,7 @@ fn start_child(
     stack: Option<Kept<StackTop>>,
     prepare: impl FnOnce(&mut Process),
 ) -> Result {
-    let child = with(|process| {
+    let (id, slot, is_child) = with(|process| {
         let id = process.node.take_id();
         let slot = process.node.family.add_child(id).ok_or(Errno::AGAIN)?;
         process.node.family.members[slot].holds_parent = holds_parent;
@@ -95,21 +98,17 @@ fn start_child(
         for set in process.descriptors.epoll_sets.values_mut() {
             set.shared_version.get_or_insert(0);
         }
-        if !process.descriptors.sockets.is_empty() || process.node.has_mappings {
+        let node = &process.node;
+        if !process.descriptors.sockets.is_empty() || node.has_mappings || node.has_segments {
             process.announce(Request::Fork { child: slot });
         }
         process.link.flush();
 
         match kernel::fork() {
-            Ok(0) => {
-                become_child(process, slot, stack)?;
-                prepare(process);
-                Ok(None)
-            }
+            Ok(0) => Ok((id, slot, true)),
             Ok(real_id) => {
                 process.node.family.members[slot].real_id = real_id as u32;
-                process.node.save();
-                Ok(Some(id))
+                Ok((id, slot, false))
             }
             Err(Errno(code)) => link::refuse(format_args!(
                 "cannot start a process, because the real `fork` has failed with the error {code}"
@@ -117,9 +116,11 @@ fn start_child(
         }
     })?;
 
-    let Some(id) = child else {
+    if is_child {
+        become_child(slot, stack)?;
+        with(prepare);
         return Ok(0);
-    };
+    }
 
     if holds_parent {
         wait_for_release(id, stack)?;
@@ -144,43 +145,48 @@ fn wait_for_release(child: ThreadId, stack: Option<Kept<StackTop>>) -> Result<()
     Ok(())
 }
 
-fn become_child(process: &mut Process, slot: Slot, stack: Option<Kept<StackTop>>) -> Result<()> {
-    let blocked_signals = process.running_thread().blocked_signals;
-    turns::wait_for_baton(process, slot);
+fn become_child(slot: Slot, stack: Option<Kept<StackTop>>) -> Result<()> {
+    let spares = with(|process| {
+        turns::wait_for_baton(process, slot);
 
-    let awaited = process
-        .threads
-        .by_id
-        .values()
-        .filter_map(|thread| thread.awaited);
-    let spares: Vec<i32> = awaited.filter(|one| link::SPARES.contains(one)).collect();
+        let threads = process.threads.by_id.values();
+        let awaited = threads.filter_map(|thread| thread.awaited);
+        Vec::from_iter(awaited.filter(|one| link::SPARES.contains(one)))
+    });
 
-    *process = Process {
-        descriptors: take(&mut process.descriptors),
-        mappings: take(&mut process.mappings),
-        timers: process.timers.take_for_child(),
-        heritage: take(&mut process.heritage),
-        real_anchors: take(&mut process.real_anchors),
-        fault_action: process.fault_action,
-        child_action: process.child_action,
-        ..Process::new(Box::clone(&process.node), process.batons)
-    };
-    process.running_thread().blocked_signals = blocked_signals;
+    state::replace(|mut parent| {
+        let thread = parent.running_thread().copy_for_child();
 
-    if let Some(place) = stack {
-        let at_start = place.read()?;
-        process.borrowed_stack = Some(Box::new(BorrowedStack { place, at_start }));
-    }
-    for spare in spares {
-        process.free_spare(spare);
-    }
+        Process {
+            descriptors: parent.descriptors,
+            mappings: parent.mappings,
+            attachments: parent.attachments,
+            timers: parent.timers.take_for_child(),
+            heritage: parent.heritage,
+            real_anchors: parent.real_anchors,
+            actions: parent.actions,
+            go: parent.go,
+            ..Process::new((parent.node, parent.batons), thread)
+        }
+    });
 
-    let member = *process.member();
-    process.introduce(&member);
+    with(|process| {
+        if let Some(place) = stack {
+            let at_start = place.read()?;
+            process.borrowed_stack = Some(Box::new(BorrowedStack { place, at_start }));
+        }
+        for spare in spares {
+            process.free_spare(spare);
+        }
+        signal_descriptors::renew(process, &signal_descriptors::list(process))?;
 
-    kernel::trap_system_calls().expect("the parent traps its calls too");
-    turns::catch_up(process);
-    Ok(())
+        let member = *process.member();
+        process.introduce(&member);
+
+        kernel::trap_system_calls().expect("the parent traps its calls too");
+        turns::catch_up(process);
+        Ok(())
+    })
 }
 
 pub(crate) fn exit(code: i32) -> ! {
@@ -202,7 +208,7 @@ pub(crate) fn exit(code: i32) -> ! {
         }
     });
 
-    with(kill_others);
+    with(leave_node);
     kernel::exit_process(code)
 }
 
@@ -219,15 +225,14 @@ pub(crate) fn die(process: &mut Process, signal: i32) -> ! {
         process.link.say(line);
     }
     prepare_end(process);
-    kill_others(process);
+    leave_node(process);
+    die_at_once(signal)
+}
 
+/// Needs no state of the library.
+pub(crate) fn die_at_once(signal: i32) -> ! {
     let _ = kernel::set_signal_action(signal, SignalAction::default());
-    kernel::set_signal_mask(0);
-
-    let _ = kernel::raise(&SignalInformation {
-        signal,
-        ..SignalInformation::default()
-    });
+    let _ = kernel::get_real_process_id().and_then(|id| kernel::kill(id, signal));
     unreachable!("the signal has ended the process");
 }
 
@@ -242,19 +247,19 @@ fn prepare_end(process: &mut Process) {
     }
 
     process.link.close();
-    process.node.save();
 }
 
 /// The end of the first real process is the end of the node.
-fn kill_others(process: &mut Process) {
+fn leave_node(process: &mut Process) {
     if process.slot == FIRST {
         for other in process.node.family.list_others() {
-            let _ = kernel::kill(other.real_id as usize);
+            let _ = kernel::kill(other.real_id as usize, SIGKILL);
         }
     }
+    turns::leave(process);
 }
 
-/// Only the first process can run the others. So it stays until they have ended, without a thread, a
+/// Only the first process watches the others. So it stays until they have ended, without a thread, a
 /// descriptor or an id.
 fn serve_background(process: &mut Process) {
     descriptors::close_unreserved(0, u32::MAX, 0).expect("the range is valid");

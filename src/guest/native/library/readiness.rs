@@ -46,24 +46,22 @@ impl Interest {
 }
 
 impl Descriptors {
-    /// Sets what has occurred, and returns the number of ready descriptors.
-    pub(crate) fn poll(&self, interests: &mut [Interest]) -> usize {
-        if self.sockets.is_empty() {
-            return kernel::poll(interests);
-        }
-
-        // An event loop waits for one epoll set, to which the kernel could add nothing.
+    /// Sets what has occurred, and returns the number of ready descriptors. `changes` counts those of real
+    /// descriptors. With `None`, none of these is ready.
+    fn poll(&mut self, interests: &mut [Interest], changes: Option<u64>) -> usize {
+        // An event loop waits for one epoll set.
         if let [interest] = interests
             && interest.events as u32 == IN
             && let Some(Kind::Epoll(id)) = self.find(interest.descriptor)
-            && self.epoll_sets[&id].has_events(&self.sockets)
         {
-            interest.occurred = interest.events;
-            return 1;
+            let is_ready = self.epoll_sets[&id].has_events(&self.sockets)
+                || changes.is_some_and(|changes| self.has_real_events(id, *interest, changes));
+            interest.occurred = if is_ready { interest.events } else { 0 };
+            return is_ready.into();
         }
 
         let is_socket = |one: &Interest| matches!(self.find(one.descriptor), Some(Kind::Socket(_)));
-        if !interests.iter().all(is_socket) {
+        if changes.is_some() && !interests.iter().all(is_socket) {
             kernel::poll(interests);
         }
 
@@ -83,20 +81,58 @@ impl Descriptors {
 
         interests.iter().filter(|one| one.occurred != 0).count()
     }
+
+    /// Only a change gives an event to a real set that has none.
+    fn has_real_events(&mut self, id: u64, interest: Interest, changes: u64) -> bool {
+        let set = self.epoll_sets.entry(id).or_default();
+        if set.quiet_since == Some(changes) {
+            return false;
+        }
+
+        let has_events = kernel::poll(&mut [interest]) > 0;
+        set.quiet_since = (!has_events).then_some(changes);
+        has_events
+    }
+}
+
+impl Process {
+    /// Counts what can have made a real descriptor of this process ready.
+    pub(crate) fn count_changes(&self) -> u64 {
+        self.node.family.changes.descriptors + self.descriptors.private_changes
+    }
+
+    fn poll(&mut self, interests: &mut [Interest]) -> usize {
+        let changes = self.count_changes();
+        self.descriptors.poll(interests, Some(changes))
+    }
 }
 
 /// Call this function after anything that can make a real descriptor ready.
 pub(crate) fn on_change(process: &mut Process) {
-    process.node.family.changes += 1;
+    process.node.family.changes.descriptors += 1;
+    wake_ready_threads(process);
+}
+
+/// No other process has the descriptor.
+pub(crate) fn on_private_change(process: &mut Process) {
+    process.descriptors.private_changes += 1;
     wake_ready_threads(process);
 }
 
 pub(crate) fn wake_ready_threads(process: &mut Process) {
-    process.node.family.changes += u64::from(process.link.fill_stdin());
+    process.node.family.changes.descriptors += u64::from(process.link.fill_stdin());
+    wake_waiters(process, Some(process.count_changes()));
+}
 
+/// Only sockets of the network and syncs can have changed.
+pub(crate) fn wake_after_news(process: &mut Process) {
+    wake_waiters(process, None);
+}
+
+fn wake_waiters(process: &mut Process, changes: Option<u64>) {
     process.scheduler.wake(usize::MAX, |wait| match wait {
-        Wait::Descriptors(interests) => process.descriptors.poll(interests) > 0,
-        Wait::Sync(sync) => *sync <= process.node.ended_syncs,
+        Wait::Descriptors(interests) => process.descriptors.poll(interests, changes) > 0,
+        Wait::Sync(sync) => *sync <= process.node.family.ended_syncs,
         _ => false,
     });
 }
@@ -114,7 +150,7 @@ pub(crate) fn wait_until_ready(interests: &mut [Interest], deadline: Option<u64>
 
     // Another thread can take what has woken this one.
     loop {
-        match (with(|process| process.descriptors.poll(interests)), wakeup) {
+        match (with(|process| process.poll(interests)), wakeup) {
             (0, Wakeup::Event) => {}
             (0, Wakeup::Signal) => return Err(Errno::INTR),
             (count, _) => return Ok(count),
@@ -134,10 +170,7 @@ pub(crate) fn wait_for_descriptor(
     let mut wakeup = Wakeup::Event;
 
     loop {
-        match (
-            with(|process| process.descriptors.poll(&mut [interest])),
-            wakeup,
-        ) {
+        match (with(|process| process.poll(&mut [interest])), wakeup) {
             (1.., _) => return Ok(interest.descriptor),
             _ if !may_wait => {
                 threads::count_poll(Poll::Attempt);

@@ -1,53 +1,71 @@
 //! Signals that the processes of a host send, and the SIGTERM of a shutdown.
 //!
-//! The kernel would run a handler at any time, in a thread without the baton. So a signal stays
-//! pending in the library until its thread ends a system call, and only then becomes real.
+//! The kernel would run a handler at any time. So actions, masks and pending signals exist only in the
+//! library, and `delivery` runs the handlers.
 
-use crate::call::Call;
-use crate::kernel::{self, Errno, Result};
+use crate::kernel::{Errno, Result};
 use crate::layouts::{SignalAction, SignalInformation, Time};
 use crate::model::scheduler::{ThreadId, Wait, Wakeup};
 use crate::model::signals::*;
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
-use crate::traps::Context;
-use crate::wire::{Request, Signal, USER};
-use crate::{children, link, processes, threads, time};
+use crate::wire::{Request, Signal};
+use crate::{children, link, processes, signal_descriptors, threads, time, timers};
 
 pub(crate) const SIG_DFL: usize = 0;
 pub(crate) const SIG_IGN: usize = 1;
-const SA_RESTART: u64 = 0x1000_0000;
-pub(crate) const SA_RESETHAND: u64 = 0x8000_0000;
 
-/// A thread that blocked the signals of `traps` would die at its next system call.
-const UNBLOCKABLE: u64 = to_set(SIGKILL) | to_set(SIGSTOP) | to_set(SIGSEGV) | to_set(SIGSYS);
+pub(crate) const UNBLOCKABLE: u64 = to_set(SIGKILL) | to_set(SIGSTOP);
 /// SIGCHLD, SIGCONT, SIGURG and SIGWINCH. Without a terminal, Linux also discards SIGTSTP, SIGTTIN and
 /// SIGTTOU.
 const IGNORED_BY_DEFAULT: u64 =
     to_set(SIGCHLD) | to_set(18) | to_set(20) | to_set(21) | to_set(22) | to_set(23) | to_set(28);
+
+impl Process {
+    pub(crate) fn find_action(&mut self, signal: i32) -> &mut SignalAction {
+        &mut self.actions[signal as usize - 1]
+    }
+
+    /// Returns the set of the signals whose handlers are wanted.
+    pub(crate) fn select_signals(&self, is_wanted: fn(usize) -> bool) -> u64 {
+        let actions = (1..).zip(&self.actions);
+        let wanted = actions.filter(|(_, action)| is_wanted(action.handler));
+        wanted.fold(0, |set, (signal, _)| set | to_set(signal))
+    }
+
+    /// All other signals get their default action.
+    pub(crate) fn ignore_only(&mut self, set: u64) {
+        for (signal, action) in (1..).zip(&mut self.actions) {
+            *action = SignalAction::default();
+            if set & to_set(signal) != 0 {
+                action.handler = SIG_IGN;
+            }
+        }
+    }
+}
 
 pub(crate) fn rt_sigaction(
     signal: i32,
     new: Option<SignalAction>,
     old: Pointer<'_, SignalAction>,
 ) -> Result {
+    if !(1..=MAX_SIGNAL).contains(&signal) || new.is_some() && UNBLOCKABLE & to_set(signal) != 0 {
+        return Err(Errno::INVAL);
+    }
+
     with(|process| {
-        let current = find_action(process, signal)?;
+        let current = *process.find_action(signal);
 
         if let Some(mut new) = new {
             new.mask &= !UNBLOCKABLE;
-            match signal {
-                SIGSEGV => process.fault_action = new,
-                SIGCHLD => process.child_action = new,
-                SIGSYS => {}
-                _ => drop(kernel::set_signal_action(signal, new)?),
-            }
+            *process.find_action(signal) = new;
 
             if is_ignored(process, signal) {
                 process.pending_signals.discard(signal);
                 for thread in process.threads.by_id.values_mut() {
                     thread.pending_signals.discard(signal);
                 }
+                signal_descriptors::follow_pending(process);
             }
         }
 
@@ -56,41 +74,35 @@ pub(crate) fn rt_sigaction(
     })
 }
 
-pub(crate) fn rt_sigprocmask(
-    context: &mut Context,
-    how: i32,
-    set: Option<u64>,
-    old: Pointer<'_, u64>,
-) -> Result {
+pub(crate) fn rt_sigprocmask(how: i32, set: Option<u64>, old: Pointer<'_, u64>) -> Result {
     const SIG_BLOCK: i32 = 0;
     const SIG_UNBLOCK: i32 = 1;
     const SIG_SETMASK: i32 = 2;
 
-    let current = context.blocked_signals;
-    let new = match (how, set) {
-        (_, None) => current,
-        (SIG_BLOCK, Some(set)) => current | set,
-        (SIG_UNBLOCK, Some(set)) => current & !set,
-        (SIG_SETMASK, Some(set)) => set,
-        _ => return Err(Errno::INVAL),
-    };
+    with(|process| {
+        let current = process.running_thread().blocked_signals;
+        let new = match (how, set) {
+            (_, None) => current,
+            (SIG_BLOCK, Some(set)) => current | set,
+            (SIG_UNBLOCK, Some(set)) => current & !set,
+            (SIG_SETMASK, Some(set)) => set,
+            _ => return Err(Errno::INVAL),
+        };
 
-    context.blocked_signals = block(new);
-    old.write_optional(current);
-    Ok(0)
+        block(process, new);
+        old.write_optional(current);
+        Ok(0)
+    })
 }
 
-/// The end of the trap restores the stack of the context, so the context needs the new one.
-pub(crate) fn sigaltstack(call: &Call, context: &mut Context) -> Result {
-    call.forward()?;
-    context.signal_stack = kernel::get_signal_stack();
-    Ok(0)
-}
-
-/// Replaces the signal mask until the trap ends.
+/// Replaces the signal mask until the call ends.
 pub(crate) fn block_during_call(mask: Option<u64>) {
     if let Some(mask) = mask {
-        block(mask);
+        with(|process| {
+            let thread = process.running_thread();
+            thread.mask_after_call = Some(thread.blocked_signals);
+            block(process, mask);
+        });
     }
 }
 
@@ -224,21 +236,14 @@ pub(crate) fn post(process: &mut Process, signal: Signal, thread: Option<ThreadI
         return Err(Errno::SRCH);
     }
 
-    let set = match signal.number {
+    match signal.number {
         0 => return Ok(0),
         SIGKILL => processes::die(process, SIGKILL),
-        number => to_set(number),
-    };
+        _ => {}
+    }
 
-    let is_awaited =
-        |wait: &mut Wait| matches!(*wait, Wait::Signals(awaited) if awaited & set != 0);
-    let has_taker = process.scheduler.wake(usize::MAX, is_awaited) > 0;
-
-    let mut candidates = process.threads.by_id.iter();
-    let receiver = candidates
-        .find(|(id, one)| thread.is_none_or(|own| own == **id) && one.blocked_signals & set == 0);
-
-    match receiver.map(|(id, _)| *id) {
+    let (receiver, has_taker) = find_receiver(process, to_set(signal.number), thread);
+    match receiver {
         _ if has_taker && thread.is_none() => {}
         Some(_) if is_ignored(process, signal.number) && !has_taker => return Ok(0),
         Some(id) => process.scheduler.interrupt(id),
@@ -249,7 +254,24 @@ pub(crate) fn post(process: &mut Process, signal: Signal, thread: Option<ThreadI
         Some(thread) => thread.pending_signals.add(signal),
         None => process.pending_signals.add(signal),
     }
+    signal_descriptors::follow_pending(process);
     Ok(0)
+}
+
+/// Returns a thread that admits a signal of `set`. Also returns true if it has woken one that takes it.
+fn find_receiver(
+    process: &mut Process,
+    set: u64,
+    wanted: Option<ThreadId>,
+) -> (Option<ThreadId>, bool) {
+    let is_awaited =
+        |wait: &mut Wait| matches!(*wait, Wait::Signals(awaited) if awaited & set != 0);
+    let has_taker = process.scheduler.wake(usize::MAX, is_awaited) > 0;
+
+    let mut candidates = process.threads.by_id.iter();
+    let receiver = candidates
+        .find(|(id, one)| wanted.is_none_or(|own| own == **id) && !one.blocked_signals & set != 0);
+    (receiver.map(|(id, _)| *id), has_taker)
 }
 
 /// True if the running thread has a signal to handle.
@@ -257,86 +279,40 @@ pub(crate) fn is_due(process: &mut Process) -> bool {
     list_pending(process) & !process.running_thread().blocked_signals != 0
 }
 
-/// Runs the handlers of the signals that are due. Returns true if an interrupted call may restart.
-pub(crate) fn deliver() -> bool {
-    let take_due = |process: &mut Process| {
-        let unblocked = !process.running_thread().blocked_signals;
-        let information = take_pending(process, unblocked)?;
+/// Replaces the mask of the running thread. Another thread takes the signals that this one now blocks.
+pub(crate) fn block(process: &mut Process, set: u64) {
+    let set = set & !UNBLOCKABLE;
+    let before = core::mem::replace(&mut process.running_thread().blocked_signals, set);
 
-        let action = find_action(process, information.signal).unwrap_or_default();
-        if action.handler == SIG_DFL && !is_ignored(process, information.signal) {
-            processes::die(process, information.signal);
-        }
-
-        // The handler can crash.
-        process.link.flush();
-        Some((information, action, !unblocked))
-    };
-
-    let mut may_restart = true;
-    while let Some((information, action, blocked)) = with(take_due) {
-        if action.handler <= SIG_IGN {
-            continue;
-        }
-        if information.signal == SIGCHLD {
-            admit_one_child_signal(action);
-        }
-
-        may_restart &= action.flags & SA_RESTART != 0;
-        let _ = kernel::raise(&information);
-
-        // The system calls of the handler have stored its own mask.
-        with(|process| process.running_thread().blocked_signals = blocked);
-    }
-
-    may_restart
-}
-
-/// The real SIGCHLD comes at any time, so it must reach no handler. Setting the default action also
-/// discards one that is pending.
-fn admit_one_child_signal(mut action: SignalAction) {
-    action.flags |= SA_RESETHAND;
-
-    for action in [SignalAction::default(), action] {
-        kernel::set_signal_action(SIGCHLD, action).expect("the signal is valid");
+    let abandoned = process.pending_signals.to_set() & set & !before;
+    if abandoned != 0
+        && let (Some(other), false) = find_receiver(process, abandoned, None)
+    {
+        process.scheduler.interrupt(other);
     }
 }
 
-fn find_action(process: &Process, signal: i32) -> Result<SignalAction> {
-    match signal {
-        SIGSEGV => Ok(process.fault_action),
-        SIGCHLD => Ok(process.child_action),
-        SIGSYS => Ok(SignalAction::default()),
-        _ => kernel::get_signal_action(signal),
-    }
-}
-
-/// Returns the signals that are really blocked.
-fn block(set: u64) -> u64 {
-    let blocked = set & !UNBLOCKABLE;
-
-    kernel::set_signal_mask(blocked);
-    with(|process| process.running_thread().blocked_signals = blocked);
-    blocked
-}
-
-fn list_pending(process: &mut Process) -> u64 {
+pub(crate) fn list_pending(process: &mut Process) -> u64 {
     process.pending_signals.to_set() | process.running_thread().pending_signals.to_set()
 }
 
 /// The signals of the thread come before those of its process.
-fn take_pending(process: &mut Process, set: u64) -> Option<SignalInformation> {
+pub(crate) fn take_pending(process: &mut Process, set: u64) -> Option<SignalInformation> {
     let of_thread = process.running_thread().pending_signals.take(set);
     let signal = of_thread.or_else(|| process.pending_signals.take(set))?;
+    signal_descriptors::follow_pending(process);
 
-    Some(describe(process, signal))
+    let mut information = describe(process, signal);
+    if signal.code == FROM_TIMER {
+        information.user = timers::take_overruns(process, signal.sender.cast_signed());
+    }
+    Some(information)
 }
 
 pub(crate) fn describe(process: &Process, signal: Signal) -> SignalInformation {
     let user = match signal.code {
         FROM_TIMER | FROM_KERNEL => 0,
-        _ if process.node.settings.is_on_host => USER,
-        _ => process.node.real_user,
+        _ => process.find_user(),
     };
 
     SignalInformation {
@@ -349,9 +325,9 @@ pub(crate) fn describe(process: &Process, signal: Signal) -> SignalInformation {
     }
 }
 
-fn is_ignored(process: &Process, signal: i32) -> bool {
-    match find_action(process, signal).map(|action| action.handler) {
-        Ok(SIG_DFL) => IGNORED_BY_DEFAULT & to_set(signal) != 0,
-        handler => handler == Ok(SIG_IGN),
+pub(crate) fn is_ignored(process: &mut Process, signal: i32) -> bool {
+    match process.find_action(signal).handler {
+        SIG_DFL => IGNORED_BY_DEFAULT & to_set(signal) != 0,
+        handler => handler == SIG_IGN,
     }
 }

@@ -1,9 +1,9 @@
 //! Runs before all other code of a program.
 //!
-//! The first process of a node connects to the simulator, fixes what it has inherited, and executes
-//! itself again. From then on, each program starts in the same way, also the last of a wrapper.
+//! The first process of a node is the carrier of `loader`. It connects to the simulator, fixes what it
+//! has inherited, and executes the program. So each program starts in the same way.
 
-use alloc::boxed::Box;
+use alloc::vec::Vec;
 use core::arch::asm;
 use core::ffi::CStr;
 
@@ -13,21 +13,31 @@ use crate::layouts::SignalAction;
 use crate::link::{self, Link};
 use crate::model::clock::Clock;
 use crate::model::family::FIRST;
-use crate::model::paths::Anchor;
+use crate::model::paths::{Anchor, split_name};
 use crate::model::random::Random;
 use crate::model::signals::MAX_SIGNAL;
 use crate::model::turn::{Input, Turn};
 use crate::pointer::{self, Buffer, Kept, Pointer};
-use crate::signals::SIG_IGN;
+use crate::stacks::Stack;
 use crate::state::{self, Heritage, Legacy, Node, Process};
 use crate::structures::RobustList;
-use crate::wire::{self, Setup};
-use crate::{descriptors, limits, memory, paths, readiness, sockets, timers, traps, user, vdso};
+use crate::threads::Thread;
+use crate::wire::image::Image;
+use crate::wire::{self, MemoryRequest, Setup};
+use crate::{
+    context, descriptors, go, limits, loader, memory, paths, readiness, segments,
+    signal_descriptors, sockets, timers, traps, user, vdso,
+};
 
 // The entries of the auxiliary vector.
+const AT_PHDR: usize = 3;
+const AT_PHNUM: usize = 5;
+const AT_BASE: usize = 7;
+const AT_ENTRY: usize = 9;
 /// `AT_UID`, `AT_EUID`, `AT_GID` and `AT_EGID`.
 const AT_IDS: [usize; 4] = [11, 12, 13, 14];
 const AT_RANDOM: usize = 25;
+const AT_HWCAP2: usize = 26;
 const AT_EXECFN: usize = 31;
 const AT_SYSINFO_EHDR: usize = 33;
 
@@ -35,6 +45,8 @@ const AT_SYSINFO_EHDR: usize = 33;
 const MIN_PROCESS_ID: u64 = 1 << 22;
 /// Programs build unique values from their id.
 const PROCESS_IDS: u64 = 1 << 24;
+/// The loader and the start of the library need less.
+const USED_STACK_BYTES: usize = 32 << 10;
 
 /// The flag `initfirst` of the linker puts it before the constructors of all other libraries.
 #[used]
@@ -54,32 +66,62 @@ unsafe extern "C" fn construct(_: i32, arguments: usize, environment: usize) {
         environment,
     };
 
-    if let Err(Errno(code)) = startup.start() {
+    let entry = startup.start().unwrap_or_else(|Errno(code)| {
         link::refuse(format_args!(
             "cannot start, because a system call of the native runner has failed with the error \
              {code}: it needs Linux 5.11 or later with `/proc`, and no emulator"
-        ));
+        ))
+    });
+
+    // SAFETY: the frames of `start` have ended. They have left real values, which a program could copy.
+    unsafe {
+        asm!(
+            "lea rdi, [rsp - {bytes}]",
+            "rep stosb",
+            bytes = const USED_STACK_BYTES,
+            in("al") 0u8,
+            inout("rcx") USED_STACK_BYTES => _,
+            out("rdi") _,
+        );
+    }
+
+    if let Some(entry) = entry {
+        // SAFETY: `start` has mapped the executable, and the arguments follow their number.
+        unsafe { loader::enter(entry, arguments - size_of::<usize>()) };
     }
 }
 
 impl Startup {
-    fn start(&self) -> Result {
+    /// Returns the entry of a static executable.
+    #[inline(never)]
+    fn start(&self) -> Result<Option<usize>> {
         let preload = self.remove_padding_of_preload()?;
 
-        if preload.to_bytes().starts_with(LIBRARY_PATH) {
-            self.start_program()
-        } else {
-            self.start_node(preload)
+        match preload.to_bytes().starts_with(LIBRARY_PATH) {
+            true => self.start_program(),
+            false => self.start_node(preload).map(|_| None),
         }
     }
 
-    fn start_program(&self) -> Result {
-        let mut node = Box::<Node>::default();
-        node.load();
+    fn start_program(&self) -> Result<Option<usize>> {
+        const HAS_WRFSBASE: usize = 2;
 
-        let mut process = Process::new(node, kernel::map_shared_words(link::NODE_FILE)?);
-        inherit(&mut process, Legacy::load()?);
+        let abilities = self.find_auxiliary_value(AT_HWCAP2).unwrap_or(0);
+        context::prepare(read_thread_pointer(), abilities & HAS_WRFSBASE != 0);
+
+        let stack = Stack::new().ok_or(Errno::NOMEM)?;
+        stack.adopt();
+
+        let mut process = Process::new(Node::map()?, Thread::new(stack));
+        let mut legacy = Legacy::load()?;
+        let image = core::mem::take(&mut legacy.image);
+        inherit(&mut process, legacy)?;
         adopt_first_thread(&mut process)?;
+
+        let shift = self.prepare_executable(&process, &image)?;
+        if !image.hooks.is_empty() {
+            process.go = Some(go::install_hooks(&image, shift)?);
+        }
 
         if let Some(address) = self.find_auxiliary_value(AT_RANDOM) {
             // SAFETY: the kernel has put 16 bytes there.
@@ -90,9 +132,7 @@ impl Startup {
             .into_iter()
             .filter(|_| process.node.settings.is_on_host)
         {
-            if let Some(entry) = self.find_auxiliary_entry(key) {
-                entry.write([key, wire::USER as usize])?;
-            }
+            self.set_auxiliary_value(key, wire::USER as usize);
         }
         if let Some(image) = self.find_auxiliary_value(AT_SYSINFO_EHDR) {
             // SAFETY: the kernel has mapped its vDSO there.
@@ -110,26 +150,58 @@ impl Startup {
         if process.node.has_mappings {
             memory::announce_mappings(&mut process);
         }
+        if process.node.has_segments {
+            segments::request(&mut process, MemoryRequest::DetachAll {})?;
+        }
         readiness::on_change(&mut process);
 
         state::install(process);
-        Ok(0)
+        Ok(image.is_static.then_some(image.entry as usize + shift))
+    }
+
+    /// Returns the distance of the executable's addresses in memory from those in its file.
+    fn prepare_executable(&self, process: &Process, image: &Image) -> Result {
+        if !image.is_static {
+            let entry = self.find_auxiliary_value(AT_ENTRY).ok_or(Errno::NOENT)?;
+            return Ok(entry.wrapping_sub(image.entry as usize));
+        }
+
+        let path = paths::terminate(&process.heritage.carried_file);
+        let shift = loader::map_executable(&path, image).unwrap_or_else(|Errno(code)| {
+            link::refuse(format_args!(
+                "cannot map the static executable {path:?}, with the error {code}: make it readable"
+            ))
+        });
+
+        // SAFETY: the list has at least the null pointer at its end.
+        let name = unsafe { Pointer::new(self.arguments) }.read()?;
+
+        for (key, value) in [
+            (AT_PHDR, image.headers as usize + shift),
+            (AT_PHNUM, image.header_count as usize),
+            (AT_BASE, 0),
+            (AT_ENTRY, image.entry as usize + shift),
+            (AT_EXECFN, name),
+        ] {
+            self.set_auxiliary_value(key, value);
+        }
+        Ok(shift)
     }
 
     /// Returns only after an error.
+    #[inline(never)]
     fn start_node(&self, library: &CStr) -> Result {
         fix_inherited_state();
         connect_descriptors(library)?;
 
         let mut link = Link::default();
-        let setup = wire::parse_line(wire::SETUP, &link.read_line()).ok_or(Errno::INVAL)?;
+        let setup: Setup = wire::parse_line(wire::SETUP, &link.read_line()).ok_or(Errno::INVAL)?;
         open_anchors(&setup)?;
-        read_node(&setup, &mut link)?.save();
-        create_first_legacy(&setup)?.save();
+        read_node(&setup, &mut link)?.publish()?;
 
         if setup.settings.is_on_host {
             sockets::forbid_real_network()?;
-            user::drop_privileges()?;
+            user::drop_privileges(setup.reads_all_files)?;
         }
 
         if kernel::disable_address_randomization().is_err() {
@@ -138,17 +210,20 @@ impl Startup {
             ));
         }
 
-        let path = self.find_auxiliary_value(AT_EXECFN).ok_or(Errno::NOENT)?;
-
         // SAFETY: the kernel has put these texts on the stack.
-        let (path, arguments, mut environment) = unsafe {
-            let [arguments, environment] =
-                [self.arguments, self.environment].map(|list| pointer::read_texts(list));
-            (pointer::read_text(path)?, arguments?, environment?)
-        };
+        let [arguments, environment] =
+            [self.arguments, self.environment].map(|list| unsafe { pointer::read_texts(list) });
+        let (arguments, mut environment) = (arguments?, environment?);
         environment.retain(|variable| !variable.to_bytes().starts_with(PRELOAD));
 
-        Err(exec::execute(&mut link, path, &arguments, &environment))
+        let path = paths::terminate(&setup.executable);
+        let legacy = create_first_legacy(setup)?;
+        let error = exec::execute(&mut link, legacy, &path, &arguments, &environment);
+
+        link::refuse(format_args!(
+            "cannot start, because Linux refuses to execute {path:?} with the error {}",
+            error.0
+        ))
     }
 
     /// Returns the value of `LD_PRELOAD`.
@@ -178,6 +253,12 @@ impl Startup {
         Some(value)
     }
 
+    fn set_auxiliary_value(&self, key: usize, value: usize) {
+        if let Some(entry) = self.find_auxiliary_entry(key) {
+            entry.write_optional([key, value]);
+        }
+    }
+
     fn find_auxiliary_entry(&self, wanted: usize) -> Option<Pointer<'_, [usize; 2]>> {
         // SAFETY: the auxiliary vector follows the environment, and ends with the key 0.
         unsafe {
@@ -194,20 +275,31 @@ impl Startup {
     }
 }
 
-fn inherit(process: &mut Process, legacy: Legacy) {
+fn inherit(process: &mut Process, legacy: Legacy) -> Result<()> {
     process.heritage = legacy.heritage;
     process.link.backlog = legacy.backlog;
     timers::restore_alarm(process, legacy.alarm);
+    kernel::set_name(&paths::terminate(&legacy.name))?;
 
-    if legacy.ignores_children {
-        process.child_action.handler = SIG_IGN;
-    }
+    process.ignore_only(legacy.ignored_signals);
+    process.running_thread().blocked_signals = legacy.blocked_signals;
+    process.pending_signals.0 = legacy.pending_signals;
 
     // The parent of `vfork` goes on, and `execve` has ended the threads that waited.
     process.member().holds_parent = false;
     for spare in link::SPARES.chain([link::LAST_SYSTEM_FILE]) {
         process.free_spare(spare);
     }
+
+    signal_descriptors::renew(process, &legacy.signal_descriptors)
+}
+
+fn read_thread_pointer() -> usize {
+    let pointer;
+
+    // SAFETY: by the ABI of x86-64, the first word of a thread's segment `fs` is its own address.
+    unsafe { asm!("mov {}, fs:0", out(reg) pointer, options(nostack, readonly, preserves_flags)) };
+    pointer
 }
 
 /// The C library has set up its first thread before the library could trap a call, with real values.
@@ -216,8 +308,8 @@ fn adopt_first_thread(process: &mut Process) -> Result<()> {
     const OFFSET_OF_ID: usize = 0x2d0;
 
     // SAFETY: the thread pointer is the address of this structure, which outlives the thread.
-    let id = unsafe { Kept::<u32>::new(state::read_thread_pointer() + OFFSET_OF_ID) };
-    if id.read()? as usize == kernel::get_real_thread_id()? {
+    let id = unsafe { Kept::<u32>::new(read_thread_pointer() + OFFSET_OF_ID) };
+    if id.read()? as usize == kernel::get_real_process_id()? {
         id.write(process.id)?;
         process.running_thread().end_marker = Some(id);
     }
@@ -271,10 +363,7 @@ fn connect_descriptors(library: &CStr) -> Result {
         (stdin_writer, link::STDIN_WRITER),
         (stdout_reader, link::STDOUT_READER),
         (kernel::create_memory_file(false)?, link::NODE_FILE),
-        (
-            kernel::create_event_descriptor(0)? as i32,
-            link::RETURN_OF_BATON,
-        ),
+        (kernel::open(c"/proc/self/exe", 0)?, link::CARRIER_FILE),
         (kernel::open(library, 0)?, link::LIBRARY_FILE),
     ];
     for (from, to) in moves {
@@ -302,7 +391,7 @@ fn open_anchors(setup: &Setup) -> Result<()> {
     Ok(())
 }
 
-fn create_first_legacy(setup: &Setup) -> Result<Legacy> {
+fn create_first_legacy(setup: Setup) -> Result<Legacy> {
     // On a host, a program starts within its own folder.
     let working_folder = match setup.settings.is_on_host {
         true => paths::hide_anchors(
@@ -317,9 +406,12 @@ fn create_first_legacy(setup: &Setup) -> Result<Legacy> {
         limits: limits::list_first_limits(),
         niceness: 0,
         affinity: limits::list_all_processors(setup.settings.cpus),
+        carried_file: Vec::new(),
     };
     Ok(Legacy {
         heritage,
+        name: split_name(&setup.executable).1.to_vec(),
+        image: setup.image,
         ..Legacy::default()
     })
 }
@@ -329,9 +421,11 @@ fn read_node(setup: &Setup, link: &mut Link) -> Result<Node> {
     let find_device =
         |path| kernel::get_status_at(AT_FDCWD, path, 0).map_or(u64::MAX, |one| one.device);
 
+    let own_folder = kernel::get_file_status(Anchor::Own.descriptor())?;
     let mut node = Node {
         settings: setup.settings,
-        real_start: kernel::get_file_status(Anchor::Own.descriptor())?.changed[0].cast_unsigned(),
+        real_start: own_folder.changed[0].cast_unsigned(),
+        own_folder: own_folder.identity(),
         real_user: kernel::get_real_user()? as u32,
         machine_devices: [c"/proc/self", c"/sys/kernel"].map(find_device),
         clock: Clock::new(setup.settings.monotonic_offset.cast_signed()),

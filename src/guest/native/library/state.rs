@@ -1,48 +1,62 @@
-//! What the library knows about its process. Only the thread with the baton may access it.
+//! What the library knows about its process, and about its node.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::arch::asm;
 use core::cell::RefCell;
-use core::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
 use crate::denials::LoggedDenials;
 use crate::descriptors::Descriptors;
-use crate::kernel;
+use crate::go::GoRuntime;
+use crate::kernel::{self, MAP_SHARED, PROT_READ, PROT_WRITE};
 use crate::layouts::SignalAction;
 use crate::link::{self, Link};
 use crate::model::clock::Clock;
 use crate::model::epoll::SetVersions;
-use crate::model::family::{Family, Member};
+use crate::model::family::{Changes, Family, MAX_PROCESSES, Member};
 use crate::model::mappings::Mappings;
 use crate::model::random::Random;
 use crate::model::scheduler::{Scheduler, ThreadId};
-use crate::model::signals::PendingSignals;
+use crate::model::signals::{MAX_SIGNAL, PendingSignals};
+use crate::model::spin::CallMeter;
 use crate::model::timers::Timers;
 use crate::processes::BorrowedStack;
+use crate::segments::Attachment;
 use crate::system_files::LastSystemFile;
-use crate::threads::Threads;
-use crate::wire::calls::numbers;
-use crate::wire::{self, Field, Identity, Inode, Settings, Slot, declare_structs};
+use crate::threads::{Thread, Threads};
+use crate::wire::image::Image;
+use crate::wire::{self, Field, Identity, Inode, Settings, Signal, Slot, declare_structs};
 
-/// The file of a node has the batons of its processes, the `Node`, and what outlasts `execve`.
-const OFFSET_OF_NODE: usize = 4_096;
-const OFFSET_OF_LEGACY: usize = OFFSET_OF_NODE + size_of::<Node>();
+/// The file of a node begins with `Shared`, and then has what outlasts `execve`. Another size would move
+/// the mappings of programs, and so change their runs.
+const SHARED_BYTES: usize = 32 << 10;
+const _: () = assert!(size_of::<Shared>() <= SHARED_BYTES);
+
+struct Shared {
+    batons: Batons,
+    node: Node,
+}
+
+pub(crate) struct Batons {
+    /// The futex on which each process waits until it may run.
+    pub(crate) words: [AtomicU32; MAX_PROCESSES],
+    /// The real id of the process that has got the baton last.
+    pub(crate) holder: AtomicU32,
+}
 
 pub(crate) struct Process {
     pub(crate) id: ThreadId,
     pub(crate) slot: Slot,
-    pub(crate) node: Box<Node>,
+    /// Other processes change it while this one lacks the baton.
+    pub(crate) node: &'static mut Node,
     pub(crate) link: Link,
-    /// The futex on which each process waits until it may run.
-    pub(crate) batons: &'static [AtomicU32],
-    /// In the first process, the process that has had the baton last.
-    pub(crate) last_runner: Slot,
+    pub(crate) batons: &'static Batons,
     pub(crate) scheduler: Scheduler,
     pub(crate) threads: Threads,
     pub(crate) descriptors: Descriptors,
     pub(crate) mappings: Mappings,
+    pub(crate) attachments: Vec<Attachment>,
     pub(crate) timers: Timers,
     /// The offset of the wall clock for which the deadlines are right.
     pub(crate) wall_offset: u64,
@@ -59,9 +73,9 @@ pub(crate) struct Process {
     pub(crate) busy_time: u64,
     /// Only a child of `posix_spawn` has one.
     pub(crate) borrowed_stack: Option<Box<BorrowedStack>>,
-    /// The program's actions for SIGSEGV and SIGCHLD, whose real actions belong to the library.
-    pub(crate) fault_action: SignalAction,
-    pub(crate) child_action: SignalAction,
+    /// For the signals from 1.
+    pub(crate) actions: Vec<SignalAction>,
+    pub(crate) go: Option<GoRuntime>,
 }
 
 declare_structs! {
@@ -74,6 +88,8 @@ declare_structs! {
         niceness: i32,
         /// Bit 0 is the processor 0.
         affinity: u64,
+        /// The real path of a static executable, whose real process has that of the carrier.
+        carried_file: Vec<u8>,
     }
 
     /// What outlasts `execve`.
@@ -83,11 +99,18 @@ declare_structs! {
         backlog: Vec<u8>,
         /// The deadline of the alarm or 0, and its interval.
         alarm: [u64; 2],
-        ignores_children: bool,
+        ignored_signals: u64,
+        blocked_signals: u64,
+        pending_signals: Vec<Signal>,
+        /// Each descriptor of `signalfd`, with its signals.
+        signal_descriptors: Vec<(i32, u64)>,
+        /// The name of the new process, and its executable.
+        name: Vec<u8>,
+        image: Image,
     }
 }
 
-/// The part of the state that all processes of a node share. It passes on with the baton.
+/// The part of the state that all processes of a node share. Only the one with the baton accesses it.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Node {
     pub(crate) settings: Settings,
@@ -96,16 +119,20 @@ pub(crate) struct Node {
     pub(crate) entropy: Random,
     pub(crate) family: Family,
     pub(crate) last_id: ThreadId,
+    pub(crate) calls: CallMeter,
     /// The pipes that are stdin, stdout and stderr.
     pub(crate) streams: [Identity; 3],
     /// The real time at which the node got its own folder, in seconds.
     pub(crate) real_start: u64,
     pub(crate) real_user: u32,
+    pub(crate) own_folder: Identity,
     /// The devices of the real `/proc` and `/sys`.
     pub(crate) machine_devices: [u64; 2],
-    pub(crate) ended_syncs: u64,
+    /// The process for which the simulator writes the news before a turn.
+    pub(crate) taker_of_turns: Slot,
     /// As in `Reply`.
     pub(crate) next_stop: u64,
+    pub(crate) spare_pages: u64,
     pub(crate) logged_denials: LoggedDenials,
     pub(crate) epoll_versions: SetVersions,
 
@@ -118,12 +145,13 @@ pub(crate) struct Node {
     pub(crate) is_asked_to_stop: bool,
     pub(crate) has_sockets: bool,
     pub(crate) has_mappings: bool,
+    pub(crate) has_segments: bool,
     /// The changes that the other programs of the host know of, since `begin_sharing`.
-    pub(crate) announced_changes: Option<u64>,
+    pub(crate) announced_changes: Option<Changes>,
 }
 
 impl Process {
-    pub(crate) fn new(mut node: Box<Node>, batons: &'static [AtomicU32]) -> Self {
+    pub(crate) fn new((node, batons): (&'static mut Node, &'static Batons), first: Thread) -> Self {
         let seed = node.entropy.next();
         let slot = node.family.running;
         let id = node.family.members[slot].id;
@@ -133,11 +161,11 @@ impl Process {
             slot,
             link: Link::default(),
             batons,
-            last_runner: slot,
             scheduler: Scheduler::new(id, seed, node.settings.has_preemption),
-            threads: Threads::new(id),
+            threads: Threads::new(id, first),
             descriptors: Descriptors::default(),
             mappings: Mappings::default(),
+            attachments: Vec::new(),
             timers: Timers::default(),
             wall_offset: node.clock.wall_offset,
             heritage: Heritage::default(),
@@ -147,8 +175,8 @@ impl Process {
             pending_signals: PendingSignals::default(),
             busy_time: 0,
             borrowed_stack: None,
-            fault_action: SignalAction::default(),
-            child_action: SignalAction::default(),
+            actions: alloc::vec![SignalAction::default(); MAX_SIGNAL as usize],
+            go: None,
             node,
         }
     }
@@ -156,7 +184,7 @@ impl Process {
     /// From now on, a call can end a wait in another program of the host.
     pub(crate) fn begin_sharing(&mut self) {
         if self.node.settings.is_on_host {
-            self.node.announced_changes.get_or_insert(0);
+            self.node.announced_changes.get_or_insert_default();
         }
     }
 
@@ -172,92 +200,89 @@ impl Node {
         self.last_id
     }
 
-    pub(crate) fn save(&self) {
-        let address = (&raw const *self).expose_provenance();
-        let file = link::NODE_FILE as usize;
-        let arguments = [file, address, size_of::<Node>(), OFFSET_OF_NODE];
+    /// Call this function once, before the first program of the node starts.
+    pub(crate) fn publish(self) -> kernel::Result<()> {
+        kernel::resize_file(link::NODE_FILE, SHARED_BYTES as u64)?;
 
-        // SAFETY: the kernel only reads `self`.
-        unsafe { kernel::syscall(numbers::pwrite64, arguments) }.expect("the file is in memory");
+        // SAFETY: nothing else has mapped the new file.
+        unsafe { (&raw mut (*map_shared()?).node).write(self) };
+        Ok(())
     }
 
-    /// The stack of the program can be too small for a copy.
-    pub(crate) fn load(&mut self) {
-        let address = (&raw mut *self).expose_provenance();
-        let file = link::NODE_FILE as usize;
-        let arguments = [file, address, size_of::<Node>(), OFFSET_OF_NODE];
+    /// Call this function once in each program.
+    pub(crate) fn map() -> kernel::Result<(&'static mut Node, &'static Batons)> {
+        let shared = map_shared()?;
 
-        // SAFETY: only `save` writes this part of the file, and a `Node` has no pointers.
-        let size = unsafe { kernel::syscall(numbers::pread64, arguments) };
-        assert_eq!(size, Ok(size_of::<Node>()), "a process has saved the node");
+        // SAFETY: `publish` has written the node, which has no pointers, and the mapping stays. Another
+        // process accesses the node only while this one waits in a system call.
+        Ok(unsafe { (&mut (*shared).node, &(*shared).batons) })
     }
+}
+
+fn map_shared() -> kernel::Result<*mut Shared> {
+    let rules = [PROT_READ | PROT_WRITE, MAP_SHARED];
+
+    // SAFETY: a mapping without a fixed address replaces nothing.
+    let address = unsafe { kernel::map(0..SHARED_BYTES, rules, (link::NODE_FILE, 0)) }?;
+    Ok(core::ptr::with_exposed_provenance_mut(address))
 }
 
 impl Legacy {
     pub(crate) fn save(&self) {
-        let saved = kernel::write_at(link::NODE_FILE, &wire::encode(self), OFFSET_OF_LEGACY);
+        let saved = kernel::write_at(link::NODE_FILE, &wire::encode(self), SHARED_BYTES);
         saved.expect("the file is in memory");
     }
 
     pub(crate) fn load() -> kernel::Result<Self> {
         let size = kernel::get_file_status(link::NODE_FILE)?.size as usize;
-        let mut bytes = alloc::vec![0; size - OFFSET_OF_LEGACY];
+        let mut bytes = alloc::vec![0; size - SHARED_BYTES];
 
-        kernel::read_at(link::NODE_FILE, &mut bytes, OFFSET_OF_LEGACY)?;
+        kernel::read_at(link::NODE_FILE, &mut bytes, SHARED_BYTES)?;
         wire::decode(&bytes).ok_or(kernel::Errno::INVAL)
     }
 }
 
 struct Guarded(RefCell<Option<Process>>);
 
-// SAFETY: `with` admits only the owner of the baton, whose handover orders the accesses.
+// SAFETY: a process has one real thread.
 unsafe impl Sync for Guarded {}
 
 static PROCESS: Guarded = Guarded(RefCell::new(None));
-/// The thread pointer of the thread with the baton, or else one of the two constants.
-static OWNER: AtomicUsize = AtomicUsize::new(NOT_STARTED);
+static IS_STARTED: AtomicBool = AtomicBool::new(false);
 
-const NOT_STARTED: usize = 0;
-const IN_HANDOVER: usize = 1;
-
-/// The process must have one thread.
 pub(crate) fn install(process: Process) {
-    assert!(!is_started());
-
-    PROCESS.0.replace(Some(process));
-    take_ownership();
+    assert!(PROCESS.0.replace(Some(process)).is_none());
+    IS_STARTED.store(true, Ordering::Relaxed);
 }
 
 pub(crate) fn is_started() -> bool {
-    OWNER.load(Ordering::Relaxed) != NOT_STARTED
+    IS_STARTED.load(Ordering::Relaxed)
 }
 
-/// Call this function after the thread has received the baton.
-pub(crate) fn take_ownership() {
-    OWNER.store(read_thread_pointer(), Ordering::Relaxed);
-}
-
-/// Call this function before the thread passes the baton on.
-pub(crate) fn release_ownership() {
-    OWNER.store(IN_HANDOVER, Ordering::Relaxed);
-}
-
-/// `access` must not pass the baton on, and must not let a handler of the program run.
+/// `access` must not switch to another thread.
 pub(crate) fn with<T>(access: impl FnOnce(&mut Process) -> T) -> T {
-    if OWNER.load(Ordering::Relaxed) == read_thread_pointer()
-        && let Ok(mut process) = PROCESS.0.try_borrow_mut()
-        && let Some(process) = process.as_mut()
-    {
-        return access(process);
-    }
-
-    link::refuse_without_baton()
+    access(
+        PROCESS
+            .0
+            .borrow_mut()
+            .as_mut()
+            .expect("the library has started"),
+    )
 }
 
-pub(crate) fn read_thread_pointer() -> usize {
-    let pointer;
+/// Lets `renew` make the state of a child from that of its parent.
+pub(crate) fn replace(renew: impl FnOnce(Process) -> Process) {
+    let parent = PROCESS.0.take().expect("the library has started");
+    PROCESS.0.replace(Some(renew(parent)));
+}
 
-    // SAFETY: by the ABI of x86-64, the first word of a thread's segment `fs` is its own address.
-    unsafe { asm!("mov {}, fs:0", out(reg) pointer, options(nostack, readonly, preserves_flags)) };
-    pointer
+/// Sends the notices of the calls that have already returned.
+///
+/// # Safety
+/// No interrupted access may ever continue.
+pub(crate) unsafe fn flush_before_death() {
+    // SAFETY: the caller vouches that this is the last access.
+    if let Some(process) = unsafe { &mut *PROCESS.0.as_ptr() } {
+        process.link.flush();
+    }
 }

@@ -67,6 +67,11 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     let (real_start, machine_devices) =
         with(|process| (process.node.real_start, process.node.machine_devices));
 
+    // The real folder is closed to the other users of the machine.
+    if status.identity() == with(|process| process.node.own_folder) {
+        status.mode |= 0o755;
+    }
+
     let is_of_system = place
         .system_file
         .as_ref()

@@ -203,6 +203,7 @@ pub(crate) struct CloneRequest {
 }
 
 impl CloneRequest {
+    const SETTLS: usize = 0x0008_0000;
     const PARENT_SETTID: usize = 0x0010_0000;
     const CHILD_CLEARTID: usize = 0x0020_0000;
     const CHILD_SETTID: usize = 0x0100_0000;
@@ -230,8 +231,9 @@ impl CloneRequest {
         self.stack
     }
 
-    pub(crate) fn storage(&self) -> usize {
-        self.storage
+    /// Returns the thread pointer, unless the child keeps that of its parent.
+    pub(crate) fn find_storage(&self) -> Option<usize> {
+        (self.flags & Self::SETTLS != 0).then_some(self.storage)
     }
 
     pub(crate) fn write_id_for_parent(&self, id: u32) {

@@ -26,6 +26,17 @@ pub(crate) fn sync_file(descriptor: i32, has_only_data: bool) -> Result {
     }
 }
 
+/// The call makes nothing durable, and a crash can leave the pages that it writes in any case.
+pub(crate) fn sync_file_range(descriptor: i32, flags: u32) -> Result {
+    const KNOWN_FLAGS: u32 = 7;
+
+    match kernel::get_file_status(descriptor)?.kind() {
+        _ if flags & !KNOWN_FLAGS != 0 => Err(Errno::INVAL),
+        FileType::Regular | FileType::Folder | FileType::Disk => Ok(0),
+        _ => Err(Errno::SPIPE),
+    }
+}
+
 /// Reports errors as on Linux since 5.8 (`man 2 syncfs`).
 pub(crate) fn syncfs(descriptor: i32) -> Result {
     sync_and_check(descriptor, ALL_FILES, false)
@@ -38,7 +49,7 @@ pub(crate) fn sync() -> Result {
 
 /// Serves `msync`, for which the library knows no descriptor.
 pub(crate) fn sync_mapped_file(file: Identity) -> Result {
-    let since = with(|process| process.node.ended_syncs);
+    let since = with(|process| process.node.family.ended_syncs);
 
     wait_for_sync(file, true)?;
     check(file, since)
@@ -48,7 +59,7 @@ fn sync_and_check(descriptor: i32, file: Identity, has_only_data: bool) -> Resul
     let open_file = with(|process| process.find_open_file(descriptor))?;
     wait_for_sync(file, has_only_data)?;
 
-    let ended = with(|process| process.node.ended_syncs);
+    let ended = with(|process| process.node.family.ended_syncs);
     check(file, open_file.checked_syncs.replace(ended))
 }
 
@@ -59,7 +70,7 @@ fn wait_for_sync(file: Identity, has_only_data: bool) -> Result<()> {
     })?
     .values;
 
-    while with(|process| process.node.ended_syncs) < sync {
+    while with(|process| process.node.family.ended_syncs) < sync {
         threads::block(Wait::Sync(sync), None, ClockKind::Monotonic);
     }
     Ok(())

@@ -11,7 +11,6 @@ use core::ffi::CStr;
 
 use crate::descriptors::{Kind, OpenFile};
 use crate::kernel::{self, ACCESS_MODE, AT_FDCWD, O_CLOEXEC, O_CREAT, Result, SEEK_SET};
-use crate::limits::OPEN_FILES;
 use crate::link::LAST_SYSTEM_FILE;
 use crate::model::clock::ClockKind;
 use crate::model::family::Member;
@@ -19,6 +18,7 @@ use crate::model::paths::remove_folder;
 use crate::model::scheduler::ThreadId;
 use crate::model::system_files::{Content, FILES, Facts, find_content};
 use crate::paths::{locate_stand_in, terminate};
+use crate::signals::SIG_IGN;
 use crate::state::{Process, with};
 use crate::wire::{Protocol, Request};
 
@@ -39,6 +39,8 @@ pub(crate) enum SystemFile {
         rest: Vec<u8>,
         other: Option<Member>,
     },
+    /// `/proc/self/exe` of a static executable, with its real path.
+    Carried(Vec<u8>),
     /// In `path`, `/proc/self` stands for `process`.
     Simulated { path: Vec<u8>, process: ThreadId },
 }
@@ -73,6 +75,12 @@ impl SystemFile {
         };
 
         let rest = remove_thread(rest);
+        if rest == b"/exe" && other.is_none() {
+            let path = with(|process| process.heritage.carried_file.clone());
+            if !path.is_empty() {
+                return SystemFile::Carried(path);
+            }
+        }
 
         match split_first_name(rest) {
             Some((name, _)) if REAL_FILES.contains(&name) => SystemFile::Real {
@@ -97,7 +105,7 @@ impl SystemFile {
     }
 
     pub(crate) fn is_simulated(&self) -> bool {
-        !matches!(self, SystemFile::Real { .. })
+        !matches!(self, SystemFile::Real { .. } | SystemFile::Carried(_))
     }
 
     pub(crate) fn locate(&self) -> CString {
@@ -109,6 +117,7 @@ impl SystemFile {
                 });
                 terminate(&[folder.as_bytes(), rest].concat())
             }
+            SystemFile::Carried(path) => terminate(path),
             SystemFile::Simulated { path, .. } => locate_stand_in(path),
         }
     }
@@ -118,7 +127,7 @@ impl SystemFile {
         let (id, rest) = match self {
             SystemFile::Real { rest, other } => (other.as_ref()?.id, &rest[..]),
             SystemFile::Simulated { path, process } => (*process, remove_folder(path, OWN_FOLDER)?),
-            SystemFile::OwnLink(_) => return None,
+            SystemFile::OwnLink(_) | SystemFile::Carried(_) => return None,
         };
         Some([format!("/proc/{id}").as_bytes(), rest].concat())
     }
@@ -126,6 +135,7 @@ impl SystemFile {
     pub(crate) fn read_link(&self) -> Option<Vec<u8>> {
         match self {
             SystemFile::OwnLink(target) => Some(target.clone().into_bytes()),
+            SystemFile::Carried(path) => Some(with(|process| process.hide_real_path(path))),
             _ => None,
         }
     }
@@ -213,8 +223,8 @@ impl Process {
     fn tell_facts(&mut self, id: ThreadId, compute: fn(&Facts<'_>) -> String) -> String {
         let read_text = |bytes: &[u8]| String::from(terminate(bytes).to_string_lossy());
         let process = self.find_process(id).unwrap_or_default();
-        let name = match self.scheduler.running() == id {
-            true => Some(kernel::get_thread_name().to_vec()),
+        let name = match self.id == id {
+            true => Some(kernel::get_name().to_vec()),
             false => read_real_file(&terminate(
                 format!("/proc/{}/comm", process.real_id).as_bytes(),
             )),
@@ -224,6 +234,16 @@ impl Process {
         } else {
             1
         };
+
+        let signals = (id == self.id).then(|| {
+            [
+                self.running_thread().pending_signals.to_set(),
+                self.pending_signals.to_set(),
+                self.running_thread().blocked_signals,
+                self.select_signals(|handler| handler == SIG_IGN),
+                self.select_signals(|handler| handler > SIG_IGN),
+            ]
+        });
 
         let node = &mut *self.node;
         let random = [node.entropy.next(), node.entropy.next()];
@@ -237,7 +257,9 @@ impl Process {
             process: &process,
             name: &read_text(name.unwrap_or_default().trim_ascii_end()),
             threads,
-            max_open_files: self.heritage.limits[OPEN_FILES],
+            signals,
+            affinity: self.heritage.affinity,
+            limits: &self.heritage.limits,
         })
     }
 

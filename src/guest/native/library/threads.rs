@@ -1,34 +1,28 @@
-//! Passes the baton between the real threads, as the scheduler decides.
+//! Switches between the threads of a process, as the scheduler decides. One real thread runs them all.
 
-use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::sync::atomic::{AtomicU32, Ordering};
 
-use crate::kernel::{self, Errno, Result};
+use crate::context::Context;
+use crate::delivery::SignalStack;
+use crate::denials::{deny, refuse_call};
+use crate::kernel::{Errno, Result};
 use crate::model::clock::{ClockKind, MICROSECOND};
 use crate::model::scheduler::{Checkpoint, Preemption, Rivals, ThreadId, Wait, Wakeup};
 use crate::model::signals::PendingSignals;
 use crate::model::spin::{Poll, SpinDetector};
 use crate::pointer::Kept;
-use crate::state::{self, Process, with};
-use crate::structures::{CloneRequest, RobustList};
-use crate::traps::Context;
-use crate::{descriptors, futex, link, processes, signals, turns};
+use crate::stacks::Stack;
+use crate::state::{Process, with};
+use crate::structures::{CloneRequest, RobustList, Word};
+use crate::{descriptors, futex, processes, signals, traps, turns};
 
 pub(crate) const CLONE_THREAD: usize = 0x0001_0000;
-
-/// The kernel writes this value when a thread ends, which passes the baton on.
-const MAY_RUN: u32 = 0;
-const MUST_WAIT: u32 = 1;
-
-/// The futex on which a thread waits until it may run. It is never freed, because the previous
-/// thread can wake it late.
-#[derive(Clone, Copy)]
-pub(crate) struct Baton(&'static AtomicU32);
+/// Their stacks take half of the library's heap.
+const MAX_THREADS: usize = 8_192;
 
 pub(crate) struct Thread {
-    baton: Baton,
+    stack: Stack,
     /// Becomes 0 when the thread ends. `pthread_join` waits for that.
     pub(crate) end_marker: Option<Kept<u32>>,
     pub(crate) robust_list: RobustList,
@@ -38,51 +32,58 @@ pub(crate) struct Thread {
     pub(crate) awaited: Option<i32>,
     pub(crate) spin: SpinDetector,
     pub(crate) busy_time: u64,
+    /// `None` if the thread has the name of its process.
+    pub(crate) name: Option<[u8; 16]>,
+
     /// Bit 0 is signal 1.
     pub(crate) blocked_signals: u64,
+    /// Only a call with a mask of its own has one.
+    pub(crate) mask_after_call: Option<u64>,
     pub(crate) pending_signals: PendingSignals,
+    pub(crate) signal_stack: SignalStack,
 }
 
 pub(crate) struct Threads {
     pub(crate) by_id: BTreeMap<ThreadId, Thread>,
-    spare_batons: Vec<Baton>,
+    spare_stacks: Vec<Stack>,
     has_reported_spin: bool,
 }
 
-impl Threads {
-    pub(crate) fn new(first: ThreadId) -> Self {
-        let mut threads = Threads {
-            by_id: BTreeMap::new(),
-            spare_batons: Vec::new(),
-            has_reported_spin: false,
-        };
-
-        let baton = threads.take_baton();
-        threads.add(first, baton, None, 0);
-        threads
-    }
-
-    fn take_baton(&mut self) -> Baton {
-        let baton = self.spare_batons.pop();
-        let baton = baton.unwrap_or_else(|| Baton(Box::leak(Box::default())));
-
-        baton.0.store(MUST_WAIT, Ordering::Relaxed);
-        baton
-    }
-
-    fn add(&mut self, id: ThreadId, baton: Baton, end_marker: Option<Kept<u32>>, blocked: u64) {
-        let thread = Thread {
-            baton,
-            end_marker,
+impl Thread {
+    pub(crate) fn new(stack: Stack) -> Self {
+        Thread {
+            stack,
+            end_marker: None,
             robust_list: RobustList::default(),
             shared_futex: None,
             awaited: None,
             spin: SpinDetector::default(),
             busy_time: 0,
-            blocked_signals: blocked,
+            name: None,
+            blocked_signals: 0,
+            mask_after_call: None,
             pending_signals: PendingSignals::default(),
-        };
-        self.by_id.insert(id, thread);
+            signal_stack: SignalStack::default(),
+        }
+    }
+
+    /// Returns the thread with which the child of `fork` continues.
+    pub(crate) fn copy_for_child(&self) -> Self {
+        Thread {
+            blocked_signals: self.blocked_signals,
+            signal_stack: self.signal_stack,
+            ..Thread::new(self.stack)
+        }
+    }
+}
+
+impl Threads {
+    pub(crate) fn new(id: ThreadId, first: Thread) -> Self {
+        Threads {
+            by_id: [(id, first)].into(),
+            spare_stacks: Vec::new(),
+            has_reported_spin: false,
+        }
     }
 }
 
@@ -95,6 +96,7 @@ impl Process {
     /// The running thread has read or written a message.
     pub(crate) fn count_progress(&mut self) {
         self.running_thread().spin.on_progress();
+        self.node.calls.on_progress();
 
         if core::mem::take(&mut self.node.has_denied_call) {
             self.link.output.add_line(format_args!("continues"));
@@ -118,7 +120,7 @@ impl Process {
     }
 
     /// False if nothing else could run while a thread spins.
-    fn can_end_loop(&self) -> bool {
+    pub(crate) fn can_end_loop(&self) -> bool {
         let rivals = self.find_rivals();
 
         self.threads.by_id.len() > 1
@@ -141,33 +143,15 @@ impl Process {
     }
 }
 
-impl Baton {
-    pub(crate) fn wait(self) {
-        while self.0.swap(MUST_WAIT, Ordering::Acquire) == MUST_WAIT {
-            kernel::wait_on_futex(self.0, MUST_WAIT);
-        }
-        state::take_ownership();
-    }
-
-    fn give(self) {
-        state::release_ownership();
-        self.0.store(MAY_RUN, Ordering::Release);
-        kernel::wake_futex(self.0);
-    }
-}
-
 /// Lets `decide` replace the running thread. Returns when this thread runs again.
-fn reschedule(decide: impl FnOnce(&mut Process)) {
-    let (own, next) = with(|process| {
-        let own = process.running_thread().baton;
-        decide(process);
-        (own, process.running_thread().baton)
+fn reschedule(mut decide: impl FnMut(&mut Process)) {
+    traps::run_in_trap(&mut || {
+        let next = with(|process| {
+            decide(process);
+            process.running_thread().stack
+        });
+        next.switch();
     });
-
-    if !core::ptr::eq(own.0, next.0) {
-        next.give();
-        own.wait();
-    }
 }
 
 /// `deadline` is a monotonic time.
@@ -192,7 +176,10 @@ pub(crate) fn wait_on_clock(wait: Wait, deadline: Option<u64>, clock: ClockKind)
 
 /// Also waits while a signal is due. Another signal still ends the wait.
 pub(crate) fn block(wait: Wait, deadline: Option<u64>, clock: ClockKind) -> Wakeup {
+    let mut wait = Some(wait);
+
     reschedule(|process| {
+        let wait = wait.take().expect("a thread decides once");
         process.running_thread().spin.on_wait();
         process.scheduler.block(wait, deadline, clock);
         process.choose_next_thread();
@@ -234,8 +221,10 @@ pub(crate) fn sleep_before_retry(time: u64) -> Result<()> {
 }
 
 pub(crate) fn yield_now() -> Result {
-    with(turns::let_relative_run);
-    reschedule(|process| process.scheduler.yield_now());
+    reschedule(|process| {
+        turns::let_relative_run(process);
+        process.scheduler.yield_now();
+    });
     count_poll(Poll::Attempt);
     Ok(0)
 }
@@ -247,27 +236,24 @@ pub(crate) fn count_poll(poll: Poll) {
     }
 }
 
-/// Lets the time pass for a thread that makes calls without ever waiting.
 pub(crate) fn count_call() {
     let sleep = with(|process| {
-        let sleep = process.running_thread().spin.count_call();
+        let sleep = process.node.calls.count(process.node.clock.now);
         sleep.filter(|_| process.can_end_loop())
     });
 
     if let Some(sleep) = sleep {
         reschedule(|process| {
             process.count_busy_time(sleep);
-            process.suspend_running_thread(Wait::Spin, sleep);
+            process.suspend_running_thread(Wait::Sleep, sleep);
         });
     }
 }
 
 /// The simulator has proved that the thread repeats a loop without any call. A loop that nothing can
 /// end continues, so that `turn_timeout` reports it.
-pub(crate) fn sleep_in_loop(context: &Context) {
+pub(crate) fn sleep_in_loop() {
     let sleep = with(|process| {
-        process.running_thread().blocked_signals = context.blocked_signals;
-
         process.can_end_loop().then(|| {
             process.link.say(format_args!("spins"));
             process.running_thread().spin.take_sleep()
@@ -276,11 +262,10 @@ pub(crate) fn sleep_in_loop(context: &Context) {
 
     if let Some(sleep) = sleep {
         suspend_spinning_thread(sleep);
-        signals::deliver();
     }
 }
 
-fn suspend_spinning_thread(sleep: u64) {
+pub(crate) fn suspend_spinning_thread(sleep: u64) {
     reschedule(|process| {
         if !process.threads.has_reported_spin {
             process.threads.has_reported_spin = true;
@@ -294,23 +279,30 @@ fn suspend_spinning_thread(sleep: u64) {
     });
 }
 
-/// The library writes the simulated id where the kernel would write the real one.
 pub(crate) fn create_thread(request: &CloneRequest, context: &Context) -> Result {
-    let baton = with(|process| process.threads.take_baton());
-    let started = context.start_thread(request, baton);
-    if matches!(started, Err(Errno::AGAIN)) {
-        link::refuse(format_args!(
-            "cannot start a thread, because the machine has too many: raise `ulimit -u`"
-        ));
-    }
-    started?;
+    let stack = with(|process| match process.threads.by_id.len() {
+        MAX_THREADS.. => None,
+        _ => process.threads.spare_stacks.pop().or_else(Stack::new),
+    });
+    let Some(stack) = stack else {
+        return deny(
+            format_args!("to start more than {MAX_THREADS} threads"),
+            Errno::AGAIN,
+        );
+    };
+    stack.prepare_thread(context, request);
 
     let id = with(|process| {
+        let parent = process.running_thread();
+        let thread = Thread {
+            end_marker: request.find_end_marker(),
+            name: parent.name,
+            blocked_signals: parent.blocked_signals,
+            ..Thread::new(stack)
+        };
+
         let id = process.node.take_id();
-        let end_marker = request.find_end_marker();
-        process
-            .threads
-            .add(id, baton, end_marker, context.blocked_signals);
+        process.threads.by_id.insert(id, thread);
         process.scheduler.add_thread(id);
         id
     });
@@ -331,7 +323,26 @@ pub(crate) fn set_end_marker(marker: Kept<u32>) -> Result {
     gettid()
 }
 
-/// The next thread may reuse the stack, so it gets the baton only after the real end.
+/// Static executables set their thread pointer themselves.
+pub(crate) fn arch_prctl(context: &mut Context, operation: i32, address: Word<'_>) -> Result {
+    const ARCH_SET_GS: i32 = 0x1001;
+    const ARCH_SET_FS: i32 = 0x1002;
+    const ARCH_GET_FS: i32 = 0x1003;
+    const END_OF_PROGRAM_MEMORY: usize = 1 << 47;
+
+    match operation {
+        ARCH_SET_FS if address.number() >= END_OF_PROGRAM_MEMORY => Err(Errno::PERM),
+        ARCH_SET_FS => {
+            context.storage = address.number();
+            Ok(0)
+        }
+        ARCH_GET_FS => address.pointer().write(context.storage),
+        ARCH_SET_GS => refuse_call("arch_prctl", "do without the segment `gs`"),
+        // As on a processor without shadow stacks and AMX.
+        _ => Err(Errno::INVAL),
+    }
+}
+
 pub(crate) fn exit_thread(code: i32) -> ! {
     if with(|process| process.threads.by_id.len() == 1) {
         processes::exit(code);
@@ -346,7 +357,7 @@ pub(crate) fn exit_thread(code: i32) -> ! {
             .by_id
             .remove(&id)
             .expect("the running thread exists");
-        process.threads.spare_batons.push(thread.baton);
+        process.threads.spare_stacks.push(thread.stack);
         futex::abandon_mutexes(process, id, thread.robust_list);
 
         if let Some(marker) = thread.end_marker {
@@ -356,9 +367,9 @@ pub(crate) fn exit_thread(code: i32) -> ! {
 
         process.scheduler.end_thread();
         process.choose_next_thread();
-        process.running_thread().baton
+        process.running_thread().stack
     });
 
-    state::release_ownership();
-    kernel::exit_thread(next.0)
+    next.switch();
+    unreachable!("the thread has ended");
 }

@@ -117,6 +117,13 @@ pub(crate) fn timer_gettime(number: i32, target: Pointer<'_, Setting>) -> Result
     target.write(read_timer(TimerId::Posix(number), 1)?)
 }
 
+pub(crate) fn timer_getoverrun(number: i32) -> Result {
+    with(|process| {
+        let timer = process.timers.find(TimerId::Posix(number));
+        Ok(timer.ok_or(Errno::INVAL)?.overruns as usize)
+    })
+}
+
 pub(crate) fn timer_delete(number: i32) -> Result {
     let removed = with(|process| process.timers.remove(TimerId::Posix(number)));
     removed.map(|_| 0).ok_or(Errno::INVAL)
@@ -187,10 +194,37 @@ pub(crate) fn expire_timers(process: &mut Process) {
                 }
             }
             Effect::Signal { signal, thread } => {
+                count_missed(process, signal, count);
                 let _ = signals::post(process, signal, thread);
             }
         }
     }
+}
+
+fn count_missed(process: &mut Process, signal: Signal, expirations: u64) {
+    let of_threads = process.threads.by_id.values();
+    let mut queues = of_threads
+        .map(|thread| &thread.pending_signals)
+        .chain([&process.pending_signals]);
+    let is_pending = queues.any(|queue| queue.0.contains(&signal));
+
+    let id = TimerId::Posix(signal.sender.cast_signed());
+    if let Some(timer) = process.timers.find(id) {
+        timer.missed = match is_pending {
+            true => timer.missed + expirations,
+            false => expirations - 1,
+        };
+    }
+}
+
+/// Call this function when a thread takes the signal of a timer.
+pub(crate) fn take_overruns(process: &mut Process, number: i32) -> u32 {
+    let Some(timer) = process.timers.find(TimerId::Posix(number)) else {
+        return 0;
+    };
+
+    timer.overruns = timer.missed.min(i32::MAX as u64) as u32;
+    timer.overruns
 }
 
 fn read_timer(id: TimerId, unit: u64) -> Result<Setting> {

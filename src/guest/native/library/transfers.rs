@@ -9,7 +9,7 @@ use crate::pointer::{Buffers, Pointer};
 use crate::sockets::Socket;
 use crate::state::with;
 use crate::wire::events::ERROR;
-use crate::{files, readiness, signals};
+use crate::{files, readiness, signal_descriptors, signals};
 
 /// A pipe that is ready takes this many bytes without waiting (`PIPE_BUF`).
 const ATOMIC_WRITE_BYTES: usize = 4_096;
@@ -34,6 +34,7 @@ pub(crate) fn read(descriptor: i32, buffers: Buffers<'_>, offset: Option<u64>) -
             kernel::read_buffers(descriptor, &buffers, offset)
         }
         Kind::Socket(_) | Kind::LocalSocket => Socket::find(descriptor)?.read(&buffers),
+        Kind::Signals(id) => signal_descriptors::read(descriptor, id, &buffers),
         Kind::Stdin | Kind::Stream | Kind::Timer(_) => read_stream(descriptor, kind, &buffers),
         _ => kernel::read_buffers(descriptor, &buffers, None),
     }
@@ -58,7 +59,7 @@ pub(crate) fn write(descriptor: i32, bytes: &[u8]) -> Result {
         Kind::Socket(_) | Kind::LocalSocket => Socket::find(descriptor)?.write(bytes),
         Kind::File(file) => files::write(descriptor, file, bytes, files::Placement::default()),
         Kind::Stream => write_stream(descriptor, bytes),
-        Kind::Timer(_) => Err(Errno::INVAL),
+        Kind::Timer(_) | Kind::Signals(_) => Err(Errno::INVAL),
         _ => kernel::write(descriptor, bytes),
     }
 }
@@ -100,8 +101,25 @@ pub(crate) fn copy_file_range(
     flags: u32,
 ) -> Result {
     let kinds = [source.0, to].map(|one| with(|process| process.find_kind(one)));
-    if !matches!([kinds[0]?, kinds[1]?], [Kind::File(_), Kind::File(_)]) || flags != 0 {
+    let kinds = [kinds[0]?, kinds[1]?];
+    if !matches!(kinds, [Kind::File(_), Kind::File(_)]) || flags != 0 {
         return Err(Errno::INVAL);
+    }
+    if kernel::get_status_flags(to)? & kernel::O_APPEND != 0 {
+        return Err(Errno::BADF);
+    }
+
+    if kinds[0] == kinds[1] {
+        let locate = |(descriptor, offset): (i32, Pointer<'_, u64>)| match offset.read_optional() {
+            Some(offset) => Ok(offset),
+            None => kernel::seek(descriptor, 0, SEEK_CUR).map(|offset| offset as u64),
+        };
+
+        let [start, goal] = [locate(source)?, locate((to, target))?];
+        let available = kernel::get_file_status(to)?.size.saturating_sub(start);
+        if start.abs_diff(goal) < available.min(size as u64) {
+            return Err(Errno::INVAL);
+        }
     }
 
     copy(source, size, |bytes| {

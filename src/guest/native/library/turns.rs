@@ -1,25 +1,33 @@
 //! Passes the baton between the processes of a node, and between the node and the simulator.
 //!
-//! The first process gives the baton to each other one that is due, and gets it back when that one
-//! waits or ends. So it also notices a process that a signal kills. If none is due, it ends the turn.
+//! A process that waits gives the baton to the next one that is due. If none is, it ends the turn, and
+//! takes the next one. The baton of a process that ends goes to the first one, which outlasts all others.
 
 use core::sync::atomic::Ordering;
 
+use crate::kernel::Errno;
+use crate::layouts::Time;
 use crate::model::family::FIRST;
 use crate::model::scheduler::{Interest, Wait};
 use crate::model::signals::FROM_KILL;
 use crate::model::turn::{Input, Turn, format_stdin};
 use crate::state::Process;
 use crate::wire::{self, Request, Signal, Slot};
-use crate::{children, futex, hooks, kernel, link, readiness, signals, timers};
+use crate::{children, futex, go, hooks, kernel, link, readiness, signals, timers};
 
 const MUST_WAIT: u32 = 0;
 const MAY_RUN: u32 = 1;
+/// The first process may run once the holder of the baton has ended.
+const MUST_AWAIT_END: u32 = 2;
+
+/// In real time. A process can end without a word, as when the loader misses one of its libraries.
+const TIME_BETWEEN_CHECKS: Time = [0, 100_000_000];
 
 /// No thread of this process can run. Returns when something has happened.
 pub(crate) fn wait_for_work(process: &mut Process) {
+    let slack = go::prepare_wait(process);
     let deadlines = [
-        process.scheduler.find_next_deadline(),
+        process.scheduler.find_next_deadline(slack),
         process.timers.find_next_deadline(),
     ];
     let deadline = deadlines.into_iter().flatten().min();
@@ -32,42 +40,73 @@ pub(crate) fn wait_for_work(process: &mut Process) {
 
 /// Lets another process of the node run, if one is due. The running thread stays ready.
 pub(crate) fn let_relative_run(process: &mut Process) {
-    let now = process.node.clock.now;
-    let family = &process.node.family;
-
-    // The search ends with this process itself.
-    let other = family
-        .find_due(process.slot, now)
-        .filter(|slot| *slot != process.slot);
-    if other.is_some() || process.slot != FIRST && family.is_due(FIRST, now) {
+    let node = &process.node;
+    if node.family.find_due(process.slot, node.clock.now).is_some() {
         pass_baton(process, Some(0));
+    }
+}
+
+/// The process must not touch its node afterwards.
+pub(crate) fn leave(process: &mut Process) {
+    if process.slot != FIRST {
+        wake(process, FIRST, MUST_AWAIT_END);
     }
 }
 
 /// The process needs the baton again at `deadline`, or after a change.
 fn pass_baton(process: &mut Process, deadline: Option<u64>) {
-    let changes = process.node.family.changes;
-    process.member().deadline = deadline;
-    process.member().seen_changes = process.scheduler.awaits_change().then_some(changes);
+    let before = process.node.family.changes;
+    publish_waits(process, deadline);
 
-    let family = &process.node.family;
-    if process.slot != FIRST {
-        return_baton(process);
-    } else if let Some(slot) = family.find_due(process.last_runner, process.node.clock.now) {
-        run_other_process(process, slot);
-    } else if family.members[FIRST].signals == 0 {
-        let others = family.list_others().filter_map(|other| other.deadline);
-        take_next_turn(process, others.chain(deadline).min());
+    let node = &process.node;
+    match node.family.find_due(process.slot, node.clock.now) {
+        Some(slot) => hand_over(process, slot),
+        None if node.family.members[process.slot].signals != 0 => {}
+        // Only the first process keeps the messages that do not fit into stdin.
+        None if node.settings.has_input && process.slot != FIRST => hand_over(process, FIRST),
+        None => take_next_turn(process),
     }
 
-    if process.node.family.changes != changes {
+    let after = process.node.family.changes;
+    if after.descriptors != before.descriptors {
         readiness::wake_ready_threads(process);
-        futex::wake_changed(process);
         process
             .scheduler
             .wake(usize::MAX, |wait| *wait == Wait::Child);
+    } else {
+        readiness::wake_after_news(process);
+    }
+    if after.futexes != before.futexes {
+        futex::wake_changed(process);
     }
     catch_up(process);
+}
+
+/// Tells the other processes when this one is due.
+fn publish_waits(process: &mut Process, deadline: Option<u64>) {
+    let family = &mut process.node.family;
+    let changes = family.changes;
+
+    let member = &mut family.members[process.slot];
+    member.deadline = deadline;
+    member.seen_descriptors = (!process.link.backlog.is_empty()).then_some(changes.descriptors);
+    member.seen_futexes = None;
+    member.awaited_sync = None;
+
+    for wait in process.scheduler.list_waits() {
+        match *wait {
+            Wait::Descriptors(_) | Wait::Child => {
+                member.seen_descriptors = Some(changes.descriptors);
+            }
+            Wait::Futex {
+                is_shared: true, ..
+            } => member.seen_futexes = Some(changes.futexes),
+            Wait::Sync(sync) => {
+                member.awaited_sync = Some(member.awaited_sync.map_or(sync, |own| own.min(sync)));
+            }
+            _ => {}
+        }
+    }
 }
 
 /// Reacts to what has happened while this process did not run.
@@ -83,8 +122,7 @@ pub(crate) fn catch_up(process: &mut Process) {
     process.scheduler.begin_turn(now);
     timers::expire_timers(process);
 
-    // The first process gets its news with each turn.
-    if process.slot != FIRST && !process.descriptors.sockets.is_empty() {
+    if process.member().has_news {
         process.announce(Request::Refresh {});
     }
 
@@ -92,66 +130,100 @@ pub(crate) fn catch_up(process: &mut Process) {
     children::forget_ignored_children(process);
 }
 
-pub(crate) fn wait_for_baton(process: &mut Process, slot: Slot) {
-    let baton = &process.batons[slot];
-    while baton.swap(MUST_WAIT, Ordering::Acquire) == MUST_WAIT {
-        kernel::wait_on_futex(baton, MUST_WAIT);
-    }
-
-    process.node.load();
-}
-
-fn return_baton(process: &mut Process) {
+fn hand_over(process: &mut Process, slot: Slot) {
     process.link.flush();
-    process.node.save();
-    kernel::write(link::RETURN_OF_BATON, &1u64.to_ne_bytes()).expect("the counter is 0");
+    process.link.previews.clear();
+
+    let family = &mut process.node.family;
+    family.running = slot;
+    let real_id = family.members[slot].real_id;
+    process.batons.holder.store(real_id, Ordering::Release);
+
+    wake(process, slot, MAY_RUN);
     wait_for_baton(process, process.slot);
 }
 
-fn run_other_process(process: &mut Process, slot: Slot) {
-    process.link.flush();
-    process.last_runner = slot;
-    process.node.family.running = slot;
-    process.node.save();
+fn wake(process: &Process, slot: Slot, order: u32) {
+    let word = &process.batons.words[slot];
+    word.store(order, Ordering::Release);
+    kernel::wake_futex(word);
+}
 
-    let real_id = process.node.family.members[slot].real_id;
-    let Ok(end) = kernel::open_process(real_id as usize) else {
-        link::refuse(format_args!(
-            "has several processes, but cannot watch them with `pidfd_open`: close some files"
-        ));
-    };
+pub(crate) fn wait_for_baton(process: &mut Process, slot: Slot) {
+    let batons = process.batons;
+    let word = &batons.words[slot];
+    let timeout = (slot == FIRST).then_some(&TIME_BETWEEN_CHECKS);
 
-    process.batons[slot].store(MAY_RUN, Ordering::Release);
-    kernel::wake_futex(&process.batons[slot]);
+    loop {
+        let order = word.swap(MUST_WAIT, Ordering::Acquire);
+        if order == MAY_RUN {
+            return;
+        }
 
-    let mut outcomes = [link::RETURN_OF_BATON, end as i32].map(Interest::to_read);
-    kernel::wait_for_any(&mut outcomes);
-    let _ = kernel::close(end as i32);
+        let is_ending = order == MUST_AWAIT_END;
+        if !is_ending && kernel::wait_on_futex(word, MUST_WAIT, timeout) != Err(Errno::TIMEDOUT) {
+            continue;
+        }
 
-    process.node.load();
-    process.node.family.running = FIRST;
-
-    if outcomes[0].occurred != 0 {
-        let _ = kernel::read(link::RETURN_OF_BATON, &mut [0; 8]);
-    } else {
-        process.node.family.end(slot);
-        process.announce(Request::EndProcess {
-            process: slot,
-            real_id,
-        });
+        let holder = batons.holder.load(Ordering::Acquire);
+        if has_ended(holder, is_ending) && batons.holder.load(Ordering::Acquire) == holder {
+            word.store(MUST_WAIT, Ordering::Relaxed);
+            return take_over(process, holder);
+        }
     }
 }
 
-fn take_next_turn(process: &mut Process, deadline: Option<u64>) {
+/// A process that has ended has also closed its files.
+fn has_ended(real_id: u32, waits: bool) -> bool {
+    let descriptor = match kernel::open_process(real_id as usize) {
+        Ok(descriptor) => descriptor as i32,
+        Err(Errno::SRCH | Errno::NOENT | Errno::INVAL) => return true,
+        Err(_) if !waits => return false,
+        Err(_) => link::refuse(format_args!(
+            "has several processes, but cannot watch them with `pidfd_open`: close some files"
+        )),
+    };
+
+    let mut end = [Interest::to_read(descriptor)];
+    if waits {
+        kernel::wait_for_any(&mut end);
+    } else {
+        kernel::poll(&mut end);
+    }
+
+    let _ = kernel::close(descriptor);
+    end[0].occurred != 0
+}
+
+/// The holder of the baton has ended.
+fn take_over(process: &mut Process, real_id: u32) {
+    let family = &mut process.node.family;
+    let slot = core::mem::replace(&mut family.running, FIRST);
+    family.end(slot);
+
+    // It may have been killed before it could take the baton.
+    process.batons.words[slot].store(MUST_WAIT, Ordering::Relaxed);
+    process.announce(Request::EndProcess {
+        process: slot,
+        real_id,
+    });
+}
+
+fn take_next_turn(process: &mut Process) {
     let changes = process.node.family.changes;
     if process
         .node
         .announced_changes
         .is_some_and(|known| known != changes)
     {
-        process.announce(Request::WakeHost {});
+        process.give_notice(Request::WakeHost {});
     }
 
+    if core::mem::replace(&mut process.node.taker_of_turns, process.slot) != process.slot {
+        process.give_notice(Request::TakeTurns {});
+    }
+
+    let deadline = process.node.family.find_next_deadline();
     match deadline {
         Some(deadline) => {
             let deadline = process.node.clock.convert_for_simulator(deadline);
@@ -161,15 +233,16 @@ fn take_next_turn(process: &mut Process, deadline: Option<u64>) {
     }
 
     process.link.previews.clear();
+    process.node.spare_pages = 0;
+    process.node.calls.on_end_of_turn(process.node.clock.now);
 
     let mut line = process.link.read_line();
     if let Some(mut news) = wire::parse_line(wire::REPLY, &line) {
         process.accept_news(&mut news);
-        process.node.family.changes += 1;
         line = process.link.read_line();
     }
 
-    let node = &mut process.node;
+    let node = &mut *process.node;
     if let Some(known) = &mut node.announced_changes {
         *known = node.family.changes;
     }
@@ -187,7 +260,7 @@ fn take_next_turn(process: &mut Process, deadline: Option<u64>) {
     match turn.input {
         Input::Messages(messages) => {
             process.link.backlog.extend(format_stdin(messages));
-            node.family.changes += 1;
+            node.family.changes.descriptors += 1;
         }
         Input::Signal(number) => {
             const ALL: i32 = -1;

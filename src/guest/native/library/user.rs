@@ -5,22 +5,32 @@ use crate::denials::deny;
 use crate::host;
 use crate::kernel::{self, Errno, Result};
 use crate::pointer::Pointer;
+use crate::state::Process;
 use crate::wire::USER;
 
+impl Process {
+    pub(crate) fn find_user(&self) -> u32 {
+        match self.node.settings.is_on_host {
+            true => USER,
+            false => self.node.real_user,
+        }
+    }
+}
+
 /// Takes the rights of `root` away, so that permissions of files apply as for any other user.
-pub(crate) fn drop_privileges() -> Result {
-    /// The project and the servers can belong to another user.
+pub(crate) fn drop_privileges(reads_all_files: bool) -> Result {
     const CAP_DAC_READ_SEARCH: usize = 2;
+    let kept = u64::from(reads_all_files) << CAP_DAC_READ_SEARCH;
 
     // An `execve` that could bring a right back would also make the addresses random again.
-    for number in (0..).filter(|number| *number != CAP_DAC_READ_SEARCH) {
+    for number in (0..u64::BITS as usize).filter(|number| kept >> number & 1 == 0) {
         match kernel::forbid_capability(number) {
             Ok(_) => {}
             Err(Errno::INVAL) => break,
             Err(_) => return Ok(0),
         }
     }
-    kernel::drop_capabilities(1 << CAP_DAC_READ_SEARCH)
+    kernel::drop_capabilities(kept as u32)
 }
 
 /// Serves `getuid` and its three relatives.
@@ -52,7 +62,7 @@ pub(crate) fn getgroups(call: &Call, size: i32, first: Pointer<'_, u32>) -> Resu
     }
 }
 
-/// `sets` has the first 32 capabilities, among which is the one that `drop_privileges` keeps.
+/// `sets` has the first 32 capabilities, among which is the one that `drop_privileges` can keep.
 pub(crate) fn capget(call: &Call, sets: Pointer<'_, [u32; 3]>) -> Result {
     call.forward()?;
 

@@ -30,7 +30,7 @@ pub(super) fn stop_spinning_thread(
     max_steps: usize,
     is_interrupted: &(dyn Fn() -> bool + Sync),
 ) -> Option<usize> {
-    let thread = processes.iter().find_map(|id| find_running_thread(*id))?;
+    let thread = processes.iter().find(|id| is_running(**id))?.cast_signed();
     let search = || search_thread(thread, max_steps.min(MAX_STEPS), is_interrupted);
 
     // The end of a tracing thread releases its tracee in any state, even in the middle of its exit.
@@ -40,25 +40,11 @@ pub(super) fn stop_spinning_thread(
     })
 }
 
-/// `man 5 proc_pid_stat`
-fn find_running_thread(process: u32) -> Option<i32> {
-    /// From the state on, the set of ignored signals follows this many fields.
-    const FIELDS_BEFORE_IGNORED_SIGNALS: usize = 30;
-
-    let can_step = |thread: i32| {
-        let text = fs::read_to_string(format!("/proc/{process}/task/{thread}/stat")).ok()?;
-        let (_, fields) = text.rsplit_once(") ")?;
-        let ignored = fields.split(' ').nth(FIELDS_BEFORE_IGNORED_SIGNALS)?;
-
-        // The signal of a step would reset the action of a program that ignores it.
-        let ignores_trap = ignored.parse::<u64>().ok()? >> (libc::SIGTRAP - 1) & 1 != 0;
-        Some(fields.starts_with('R') && !ignores_trap)
-    };
-
-    let entries = fs::read_dir(format!("/proc/{process}/task")).ok()?;
-    entries
-        .filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok())
-        .find(|thread| can_step(*thread) == Some(true))
+/// A process has one real thread. Its state follows its name (`man 5 proc_pid_stat`).
+fn is_running(process: u32) -> bool {
+    let text = fs::read(format!("/proc/{process}/stat")).unwrap_or_default();
+    let after_name = text.rsplit(|byte| *byte == b')').next();
+    after_name.is_some_and(|fields| fields.starts_with(b" R"))
 }
 
 fn search_thread(

@@ -17,8 +17,6 @@ const VECTOR_HEADER: std::ops::Range<usize> = 464..576;
 pub(super) struct Tracee {
     id: i32,
     memory: File,
-    /// The mask of the thread, if it has been changed for the steps.
-    blocked_signals: Option<u64>,
     /// The signal with which the thread continues, or 0.
     signal: i32,
 }
@@ -30,7 +28,6 @@ impl Tracee {
         let mut tracee = Tracee {
             id,
             memory,
-            blocked_signals: None,
             signal: 0,
         };
 
@@ -39,18 +36,7 @@ impl Tracee {
         tracee.wait_for_interruption()?;
 
         let is_in_call = tracee.read_all_registers()?.orig_rax.cast_signed() >= 0;
-        if is_in_call {
-            return None;
-        }
-
-        // The kernel would unblock the signal of a step for good, and reset its action.
-        let mut blocked = 0u64;
-        // SAFETY: the kernel writes a set of the given size.
-        unsafe { tracee.request(libc::PTRACE_GETSIGMASK, size_of::<u64>(), &raw mut blocked) }?;
-
-        tracee.blocked_signals = Some(blocked);
-        tracee.block_signals(blocked & !(1 << (libc::SIGTRAP - 1)))?;
-        Some(tracee)
+        (!is_in_call).then_some(tracee)
     }
 
     /// Executes one instruction. Returns `None` if the thread has got a signal of its own instead.
@@ -122,11 +108,6 @@ impl Tracee {
         Some(all)
     }
 
-    fn block_signals(&self, mut blocked: u64) -> Option<()> {
-        // SAFETY: the kernel reads a set of the given size.
-        unsafe { self.request(libc::PTRACE_SETSIGMASK, size_of::<u64>(), &raw mut blocked) }
-    }
-
     /// A thread that is exiting never stops. If it leads its process, it does not report its end either.
     fn wait_for_interruption(&mut self) -> Option<()> {
         const ATTEMPTS: usize = 1_000;
@@ -186,9 +167,6 @@ impl Tracee {
 
 impl Drop for Tracee {
     fn drop(&mut self) {
-        if let Some(blocked) = self.blocked_signals {
-            self.block_signals(blocked);
-        }
         self.command(libc::PTRACE_DETACH, self.signal as usize);
     }
 }

@@ -332,7 +332,7 @@ static void fail_after_harmless_denial(void) {
 
 static void need_io_uring(void) { CHECK(call_kernel(425, 1, 0) != -ENOSYS); }
 
-static void use_shared_memory(void) { call_kernel(SYS_shmget, 0, 0); }
+static void use_message_queue(void) { call_kernel(SYS_msgget, 0, 0); }
 
 static void crash(void) {
     fprintf(stderr, "last words");
@@ -364,7 +364,7 @@ static const struct {
     {"sources", print_sources},  {"waits", wait_in_all_ways}, {"signals", send_signals},
     {"pipes", fill_pipes},       {"children", start_children}, {"polls", poll_in_loops},
     {"spins", spin_without_calls}, {"binds", bind_port},       {"steps", wait_on_both_clocks},
-    {"io-uring", need_io_uring}, {"shares", use_shared_memory}, {"crashes", crash},
+    {"io-uring", need_io_uring}, {"queues", use_message_queue}, {"crashes", crash},
     {"no-flush", omit_flush},    {"hangs", hang},           {"names", look_up_own_name},
     {"fails-later", fail_after_harmless_denial}, {"one-flush", flush_only_init},
     {"kills", kill_self},        {"counts", spin_and_count}, {"loops", loop_forever},

@@ -25,6 +25,8 @@ pub(crate) struct EpollSet {
     pub(crate) is_nested: bool,
     /// True if the real descriptors have left no room in the last buffer.
     pub(crate) is_starved: bool,
+    /// The count of changes at which the real set has last had no event.
+    pub(crate) quiet_since: Option<u64>,
     /// Since a `fork`, each process has a copy. This one has the changes up to this version.
     pub(crate) shared_version: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! The processes of a node, and which of them must run. The first process runs the others.
+//! The processes of a node, and which of them must run.
 
 use alloc::vec::Vec;
 
@@ -15,8 +15,11 @@ const MAX_LETTERS: usize = 32;
 pub(crate) struct Family {
     pub(crate) members: [Member; MAX_PROCESSES],
     pub(crate) running: Slot,
-    /// Counts what can have made a descriptor ready.
-    pub(crate) changes: u64,
+    pub(crate) changes: Changes,
+    /// As in `Reply`.
+    pub(crate) ended_syncs: u64,
+    /// No slot from this one on has been used.
+    end_of_slots: Slot,
     /// The number of living processes other than the first one.
     others: usize,
     /// `letters[..letter_count]` has the details of the signals on their way, each with its receiver.
@@ -45,18 +48,27 @@ pub(crate) struct Member {
     /// The signal that the process gets when its parent ends, or 0.
     pub(crate) signal_of_orphan: u8,
     pub(crate) deadline: Option<u64>,
-    /// The value of `changes` that the process has seen, if a change can end one of its waits.
-    pub(crate) seen_changes: Option<u64>,
-    pub(crate) lock_wait: Option<LockWait>,
+    /// Each is a count that the process has seen, if a further change can end one of its waits.
+    pub(crate) seen_descriptors: Option<u64>,
+    pub(crate) seen_futexes: Option<u64>,
+    pub(crate) awaited_sync: Option<u64>,
+    /// True if the simulator has news about the sockets of the process.
+    pub(crate) has_news: bool,
 }
 
-/// A process waits for the lock of a file by repeated attempts.
-#[derive(Clone, Copy)]
-pub(crate) struct LockWait {
-    /// The real id of the process that had the lock at the last attempt.
-    pub(crate) owner: u32,
-    pub(crate) first_attempt: u64,
-    pub(crate) last_attempt: u64,
+/// Counts what can end a wait in another process, if only that one can tell.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Changes {
+    /// Real descriptors, and children.
+    pub(crate) descriptors: u64,
+    pub(crate) futexes: u64,
+}
+
+impl Changes {
+    pub(crate) fn count_both(&mut self) {
+        self.descriptors += 1;
+        self.futexes += 1;
+    }
 }
 
 impl Default for Family {
@@ -64,7 +76,9 @@ impl Default for Family {
         Family {
             members: [Member::default(); MAX_PROCESSES],
             running: FIRST,
-            changes: 0,
+            changes: Changes::default(),
+            ended_syncs: 0,
+            end_of_slots: FIRST + 1,
             others: 0,
             letters: Default::default(),
             letter_count: 0,
@@ -103,29 +117,8 @@ impl Family {
             ..Member::default()
         };
         self.others += 1;
+        self.end_of_slots = self.end_of_slots.max(slot + 1);
         Some(slot)
-    }
-
-    /// True if the wait of the process in `slot` has closed a cycle of waits for locks. Each other wait
-    /// must have had an attempt since, because its owner may have released the lock before.
-    pub(crate) fn has_caused_deadlock(&self, slot: Slot) -> bool {
-        let own = &self.members[slot];
-        let Some(own_wait) = own.lock_wait else {
-            return false;
-        };
-
-        let find_wait_of_owner = |wait: &LockWait| {
-            let mut living = self.members.iter().filter(|one| one.is_alive());
-            let next = living.find(|one| one.real_id == wait.owner)?.lock_wait?;
-
-            let since = own_wait.first_attempt;
-            (next.first_attempt <= since && since < next.last_attempt).then_some(next)
-        };
-
-        let chain = core::iter::successors(Some(own_wait), find_wait_of_owner);
-        chain
-            .take(MAX_PROCESSES)
-            .any(|wait| wait.owner == own.real_id)
     }
 
     pub(crate) fn end(&mut self, slot: Slot) {
@@ -134,7 +127,7 @@ impl Family {
         let Member { id, parent, .. } = self.members[slot];
         self.members[slot].has_ended = true;
         self.others -= usize::from(slot != FIRST);
-        self.changes += 1;
+        self.changes.count_both();
 
         for member in &mut self.members {
             if member.parent == id {
@@ -165,9 +158,10 @@ impl Family {
 
     /// `target` is that of [`Member::is_target`]. The signal 0 only tests whether it exists.
     pub(crate) fn send(&mut self, target: i32, signal: Signal) -> Result<(), Errno> {
+        let members = self.members[..self.end_of_slots].iter_mut();
         let mut result = Err(Errno::SRCH);
 
-        for member in self.members.iter_mut().filter(|one| one.is_target(target)) {
+        for member in members.filter(|one| one.is_target(target)) {
             // No process hits itself with a signal for all.
             if target == -1 && member.id == signal.sender {
                 continue;
@@ -223,24 +217,31 @@ impl Family {
         taken
     }
 
-    pub(crate) fn is_due(&self, slot: Slot, now: u64) -> bool {
+    fn is_due(&self, slot: Slot, now: u64) -> bool {
         let member = &self.members[slot];
+        let differs = |seen: Option<u64>, count| seen.is_some_and(|seen| seen != count);
 
         member.is_alive()
             && (member.signals != 0
+                || member.has_news
                 || member.deadline.is_some_and(|deadline| deadline <= now)
-                || member.seen_changes.is_some_and(|seen| seen != self.changes))
+                || member
+                    .awaited_sync
+                    .is_some_and(|sync| sync <= self.ended_syncs)
+                || differs(member.seen_descriptors, self.changes.descriptors)
+                || differs(member.seen_futexes, self.changes.futexes))
     }
 
-    /// Never returns the first process. The search begins behind `last`, so that two busy processes
-    /// starve no third one.
-    pub(crate) fn find_due(&self, last: Slot, now: u64) -> Option<Slot> {
-        if !self.has_others() {
-            return None;
-        }
-
-        let mut slots = (last + 1..MAX_PROCESSES).chain(FIRST + 1..=last);
+    /// Never returns `own`. The search begins behind it, so that two busy processes starve no third one.
+    pub(crate) fn find_due(&self, own: Slot, now: u64) -> Option<Slot> {
+        let mut slots = (own + 1..self.end_of_slots).chain(FIRST..own);
         slots.find(|slot| self.is_due(*slot, now))
+    }
+
+    pub(crate) fn find_next_deadline(&self) -> Option<u64> {
+        let members = self.members[..self.end_of_slots].iter();
+        let living = members.filter(|member| member.is_alive());
+        living.filter_map(|member| member.deadline).min()
     }
 
     pub(crate) fn has_others(&self) -> bool {
@@ -275,16 +276,31 @@ mod tests {
     fn process_is_due_after_its_deadline_a_change_or_a_signal() {
         let mut family = create_family();
         family.members[1].deadline = Some(5);
-        family.members[2].seen_changes = Some(0);
+        family.members[2].seen_descriptors = Some(0);
         assert_eq!(family.find_due(FIRST, 4), None);
         assert_eq!(family.find_due(2, 5), Some(1));
 
-        family.changes += 1;
+        family.changes.descriptors += 1;
         assert_eq!(family.find_due(FIRST, 4), Some(2));
         assert_eq!(family.find_due(1, 5), Some(2));
 
         family.end(2);
         assert_eq!(family.find_due(FIRST, 4), Some(1));
+    }
+
+    #[test]
+    fn change_wakes_only_the_processes_that_wait_for_its_kind() {
+        let mut family = create_family();
+        family.members[1].seen_descriptors = Some(0);
+        family.members[2].awaited_sync = Some(2);
+
+        family.changes.futexes += 1;
+        family.ended_syncs = 1;
+        assert_eq!(family.find_due(FIRST, 0), None);
+
+        family.ended_syncs = 2;
+        assert_eq!(family.find_due(FIRST, 0), Some(2));
+        assert_eq!(family.find_due(2, 0), None);
     }
 
     #[test]

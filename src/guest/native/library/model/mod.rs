@@ -11,6 +11,7 @@ pub(crate) mod random;
 pub(crate) mod scheduler;
 pub(crate) mod signals;
 pub(crate) mod spin;
+pub(crate) mod stubs;
 pub(crate) mod system_files;
 pub(crate) mod timers;
 pub(crate) mod turn;

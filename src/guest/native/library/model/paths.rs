@@ -71,7 +71,7 @@ pub(crate) fn find_route(folder: &[u8], path: &[u8], is_on_host: bool) -> Route 
 
     // The user's own folders lie anywhere in the real tree, so only the kernel knows their parents.
     let stays = start == goal || matches!(start, Mount::Anchor(Anchor::Program | Anchor::Working));
-    if stays && start != Mount::System {
+    if stays && start != Mount::System && !has_detour(folder, path, start) {
         if !is_absolute || start == Mount::Real {
             return Route::Direct;
         }
@@ -94,6 +94,25 @@ pub(crate) fn find_route(folder: &[u8], path: &[u8], is_on_host: bool) -> Route 
 /// Returns the path from [`Anchor::Own`] to the file that stands for an absolute `path`.
 pub(crate) fn locate_system_file(path: &[u8]) -> Vec<u8> {
     [b"./", SYSTEM_FOLDER.as_bytes(), path].concat()
+}
+
+/// True if the kernel would lose its way: in a `_` of an anchor, whose real folder has another name, or
+/// above the real folder of the host.
+fn has_detour(folder: &[u8], path: &[u8], start: Mount) -> bool {
+    let ends = (1..=path.len()).filter(|end| matches!(path.get(*end), None | Some(b'/')));
+
+    ends.map(|end| &path[..end])
+        .any(|part| match split_name(part).1 {
+            b"_" if !path.starts_with(b"/") => {
+                let place = join_paths(folder, part);
+                let anchors = [Anchor::Program, Anchor::Working];
+                anchors
+                    .iter()
+                    .any(|one| remove_folder(one.name(), &place).is_some())
+            }
+            b".." if start == Mount::Anchor(Anchor::Own) => join_paths(folder, part) == b"/",
+            _ => false,
+        })
 }
 
 fn find_mount(path: &[u8], is_on_host: bool) -> Mount {
@@ -203,6 +222,7 @@ mod tests {
             ("/dev", "shm/a", own("./system/dev/shm/a")),
             ("/etc", "hosts", own("./system/etc/hosts")),
             ("/atropos/data", "../tmp", Route::Direct),
+            ("/atropos/data", "../../atropos/tmp", own("./tmp")),
             ("/atropos", "..", Route::Absolute(b"/".into())),
             ("/proc", "../usr", Route::Absolute(b"/usr".into())),
             // `link` can lead anywhere.
@@ -214,6 +234,14 @@ mod tests {
         }
 
         assert_eq!(find_route(b"/", b"/etc/hosts", false), Route::Direct);
+
+        let parent = split_name(Anchor::Program.name()).0;
+        let own_file = Route::Anchored(Anchor::Program, b"./a".into());
+        assert_eq!(find_route(parent, b"_/a", true), own_file);
+        assert_eq!(
+            find_route(Anchor::Program.name(), b"_/a", true),
+            Route::Direct
+        );
     }
 
     #[test]

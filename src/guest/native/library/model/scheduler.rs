@@ -29,6 +29,8 @@ const MIN_STALL: u64 = 100 * MICROSECOND;
 const MAX_STALL: u64 = 3 * MILLISECOND;
 /// Keeps a program with long turns from stalling most of the time.
 const MIN_TIME_BETWEEN_STALLS: u64 = 20 * MILLISECOND;
+/// A spinning thread can itself cause the work that wakes it, so that no time would ever pass.
+const MAX_LOOKS_PER_TURN: u32 = 8;
 
 /// The id that the program sees.
 pub(crate) type ThreadId = u32;
@@ -62,6 +64,8 @@ pub(crate) enum Wait {
     /// The thread polls in a loop, so any work of another thread can be what it waits for.
     Spin,
     Stall,
+    /// A sleep that may last until something else wakes the process.
+    Nap,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -122,6 +126,8 @@ pub(crate) struct Scheduler {
     countdown_to_stop: (u64, u64),
     /// A thread has waited or ended since the spinning threads were last woken.
     has_worked: bool,
+    /// How often that has woken them in this turn.
+    looks: u32,
 }
 
 struct Waiter {
@@ -147,6 +153,7 @@ impl Scheduler {
             turn: None,
             countdown_to_stop: (0, 0),
             has_worked: false,
+            looks: 0,
         };
 
         scheduler.draw_next_preemption();
@@ -184,9 +191,9 @@ impl Scheduler {
 
     /// Replaces the running thread, which has blocked or ended. Returns false if none can run.
     pub(crate) fn choose(&mut self) -> bool {
-        if self.ready.is_empty() && self.has_worked {
+        if self.ready.is_empty() && self.has_worked && self.looks < MAX_LOOKS_PER_TURN {
             self.has_worked = false;
-            self.wake(usize::MAX, |wait| *wait == Wait::Spin);
+            self.looks += u32::from(self.wake(usize::MAX, |wait| *wait == Wait::Spin) > 0);
         }
 
         let index = match self.ready.len() {
@@ -306,6 +313,7 @@ impl Scheduler {
         // A process can get the baton many times at one instant, and must not repeat its choices.
         if self.turn.replace(now) != Some(now) {
             self.random = Random(self.seed ^ Random(now).next());
+            self.looks = 0;
             if now >= self.next_stall {
                 self.checkpoints_until_stall = 1 + self.random.below(CHECKPOINTS_PER_STALL);
             }
@@ -343,19 +351,17 @@ impl Scheduler {
         }
     }
 
-    /// True if another process or the host can end a wait.
-    pub(crate) fn awaits_change(&self) -> bool {
-        let mut waits = self.waiting.iter().map(|waiter| &waiter.wait);
-        waits.any(|wait| match wait {
-            Wait::Futex { is_shared, .. } => *is_shared,
-            Wait::Descriptors(_) | Wait::Child | Wait::Sync(_) => true,
-            Wait::Sleep | Wait::Signals(_) | Wait::Spin | Wait::Stall => false,
-        })
+    pub(crate) fn list_waits(&self) -> impl Iterator<Item = &Wait> {
+        self.waiting.iter().map(|waiter| &waiter.wait)
     }
 
-    pub(crate) fn find_next_deadline(&self) -> Option<u64> {
-        let deadlines = self.waiting.iter().filter_map(|waiter| waiter.deadline);
-        deadlines.min()
+    /// A nap may last `slack` longer.
+    pub(crate) fn find_next_deadline(&self, slack: u64) -> Option<u64> {
+        let find_deadline = |waiter: &Waiter| match waiter.wait {
+            Wait::Nap => Some(waiter.deadline?.saturating_add(slack)),
+            _ => waiter.deadline,
+        };
+        self.waiting.iter().filter_map(find_deadline).min()
     }
 
     fn end_waits(
@@ -454,14 +460,14 @@ mod tests {
     fn deadline_and_signal_end_only_their_waits() {
         let waits = [(Wait::Sleep, Some(20)), (FUTEX, Some(10)), (FUTEX, None)];
         let mut scheduler = create_waiters(0, &waits);
-        assert_eq!(scheduler.find_next_deadline(), Some(10));
+        assert_eq!(scheduler.find_next_deadline(0), Some(10));
 
         scheduler.begin_turn(19);
         assert_eq!(run_all(&mut scheduler), [(2, Wakeup::Timeout)]);
 
         scheduler.interrupt(3);
         assert_eq!(run_all(&mut scheduler), [(3, Wakeup::Signal)]);
-        assert_eq!(scheduler.find_next_deadline(), Some(20));
+        assert_eq!(scheduler.find_next_deadline(0), Some(20));
     }
 
     #[test]
@@ -471,7 +477,7 @@ mod tests {
 
         for (step, deadline) in [(5, 15), (-100, 30), (1_000, 0)] {
             scheduler.follow_wall_clock(step);
-            assert_eq!(scheduler.find_next_deadline(), Some(deadline));
+            assert_eq!(scheduler.find_next_deadline(0), Some(deadline));
         }
     }
 
@@ -486,6 +492,28 @@ mod tests {
 
         scheduler.block(Wait::Spin, Some(50), ClockKind::Monotonic);
         assert!(!scheduler.choose());
+    }
+
+    #[test]
+    fn spinning_thread_cannot_keep_itself_awake() {
+        let mut scheduler = create_waiters(0, &[(Wait::Spin, Some(50))]);
+
+        let looks = std::iter::from_fn(|| {
+            scheduler.end_thread();
+            let runs = scheduler.choose();
+            runs.then(|| scheduler.block(Wait::Spin, Some(50), ClockKind::Monotonic))
+        });
+        assert_eq!(looks.take(100).count(), MAX_LOOKS_PER_TURN as usize);
+    }
+
+    #[test]
+    fn only_a_nap_is_stretched_and_it_ends_with_any_later_turn() {
+        let mut scheduler = create_waiters(0, &[(Wait::Nap, Some(10)), (Wait::Sleep, Some(30))]);
+        assert_eq!(scheduler.find_next_deadline(5), Some(15));
+        assert_eq!(scheduler.find_next_deadline(100), Some(30));
+
+        scheduler.begin_turn(12);
+        assert_eq!(run_all(&mut scheduler), [(1, Wakeup::Timeout)]);
     }
 
     #[test]

@@ -33,7 +33,7 @@ pub(crate) fn can_queue(signal: i32) -> bool {
 
 /// The oldest first.
 #[derive(Default)]
-pub(crate) struct PendingSignals(Vec<Signal>);
+pub(crate) struct PendingSignals(pub(crate) Vec<Signal>);
 
 impl PendingSignals {
     pub(crate) fn add(&mut self, signal: Signal) {

@@ -20,7 +20,7 @@ const TIME_OF_SLOW_READING: u64 = 1_024;
 /// About the time of a real reading, in nanoseconds.
 const TIME_OF_FAST_READING: u64 = 25;
 
-/// Any call can be part of a waiting loop, such as `stat`. Few threads make so many without a wait.
+/// Any call can be part of a waiting loop, such as `stat`. Few programs make so many without a rest.
 const FREE_CALLS: u32 = 20_000;
 /// Further calls take about as long as on Linux.
 const CALLS_PER_SLEEP: u32 = 1_000;
@@ -39,7 +39,6 @@ pub(crate) enum Poll {
 pub(crate) struct SpinDetector {
     weight: u32,
     sleeps: u32,
-    calls: u32,
     /// `None` unless the thread has been spinning since its last real wait.
     next_sleep: Option<u64>,
 }
@@ -63,16 +62,6 @@ impl SpinDetector {
         sleep
     }
 
-    /// Returns the time for which the thread must now sleep.
-    pub(crate) fn count_call(&mut self) -> Option<u64> {
-        self.calls += 1;
-
-        (self.calls == FREE_CALLS + CALLS_PER_SLEEP).then(|| {
-            self.calls = FREE_CALLS;
-            SLEEP_FOR_CALLS
-        })
-    }
-
     pub(crate) fn find_time_of_reading(&self) -> u64 {
         match self.next_sleep {
             None if self.weight <= SLOW_READINGS * Poll::ClockReading as u32 => {
@@ -85,7 +74,6 @@ impl SpinDetector {
     /// The thread has read or written a message.
     pub(crate) fn on_progress(&mut self) {
         self.weight = 0;
-        self.calls = 0;
         self.next_sleep = self.next_sleep.and(Some(MIN_SLEEP));
     }
 
@@ -94,9 +82,92 @@ impl SpinDetector {
     }
 }
 
+/// Lets the time pass for a node that makes calls without ever becoming idle. Its threads and processes can
+/// wake each other forever, so their waits do not count as rest.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct CallMeter {
+    calls: u32,
+    end_of_sleep: u64,
+}
+
+impl CallMeter {
+    /// Returns the time for which the thread must now sleep.
+    pub(crate) fn count(&mut self, now: u64) -> Option<u64> {
+        self.calls += 1;
+
+        (self.calls == FREE_CALLS + CALLS_PER_SLEEP).then(|| {
+            self.calls = FREE_CALLS;
+            self.end_of_sleep = now + SLEEP_FOR_CALLS;
+            SLEEP_FOR_CALLS
+        })
+    }
+
+    /// The node has read or written a message.
+    pub(crate) fn on_progress(&mut self) {
+        self.calls = 0;
+    }
+
+    pub(crate) fn on_end_of_turn(&mut self, now: u64) {
+        if !self.is_sleeping(now) {
+            self.calls = 0;
+        }
+    }
+
+    pub(crate) fn is_sleeping(&self, now: u64) -> bool {
+        now < self.end_of_sleep
+    }
+}
+
+/// Lets the time pass for a process of Go that takes steps without ever becoming idle. A step takes about
+/// 20 ns.
+///
+/// The steps cannot tell work from a waiting loop. So the first sleeps are about as long as the work on
+/// Linux. They become more frequent only after half a second of it, so that a loop costs little real time.
+#[derive(Default)]
+pub(crate) struct StepMeter {
+    sleeps: u32,
+}
+
+impl StepMeter {
+    /// Returns the number of steps until the next sleep.
+    pub(crate) fn find_allowance(&self) -> i64 {
+        const FREE_STEPS: i64 = 1 << 20;
+        const STEPS_PER_SLEEP: i64 = 1 << 18;
+        const SLEEPS_PER_HALVING: u32 = 64;
+        const MAX_HALVINGS: u32 = 7;
+
+        match self.sleeps {
+            0 => FREE_STEPS,
+            sleeps => STEPS_PER_SLEEP >> MAX_HALVINGS.min(sleeps / SLEEPS_PER_HALVING),
+        }
+    }
+
+    pub(crate) fn take_sleep(&mut self) -> u64 {
+        self.sleeps = self.sleeps.saturating_add(1);
+        MAX_SLEEP
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ten_million_steps_take_about_their_real_time_and_an_endless_loop_few_steps() {
+        let mut meter = StepMeter::default();
+        let (mut steps, mut time) = (0, 0);
+
+        while steps < 10_000_000 {
+            steps += meter.find_allowance();
+            time += meter.take_sleep();
+        }
+        assert_eq!(time / MILLISECOND, 288);
+
+        for _ in 0..1_000 {
+            meter.take_sleep();
+        }
+        assert_eq!(meter.find_allowance(), 2_048);
+    }
 
     /// Returns the number of polls until the next sleep, and its milliseconds.
     fn spin(detector: &mut SpinDetector, poll: Poll) -> (u32, u64) {

@@ -3,6 +3,7 @@
 
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use super::clock::SECOND;
 use super::family::Member;
@@ -18,6 +19,27 @@ const RESIDENT_KIB: u64 = MAPPED_KIB / 4;
 const PAGE_KIB: u64 = 4;
 const TICKS_PER_SECOND: u64 = 100;
 
+const SIGNAL_SETS: [&str; 5] = ["SigPnd", "ShdPnd", "SigBlk", "SigIgn", "SigCgt"];
+/// The name and the unit of each resource.
+const LIMITS: [(&str, &str); 16] = [
+    ("cpu time", "seconds"),
+    ("file size", "bytes"),
+    ("data size", "bytes"),
+    ("stack size", "bytes"),
+    ("core file size", "bytes"),
+    ("resident set", "bytes"),
+    ("processes", "processes"),
+    ("open files", "files"),
+    ("locked memory", "bytes"),
+    ("address space", "bytes"),
+    ("file locks", "locks"),
+    ("pending signals", "signals"),
+    ("msgqueue size", "bytes"),
+    ("nice priority", ""),
+    ("realtime priority", ""),
+    ("realtime timeout", "us"),
+];
+
 /// What the files tell.
 pub(crate) struct Facts<'a> {
     pub(crate) cpus: u32,
@@ -31,7 +53,11 @@ pub(crate) struct Facts<'a> {
     pub(crate) process: &'a Member,
     pub(crate) name: &'a str,
     pub(crate) threads: usize,
-    pub(crate) max_open_files: [u64; 2],
+    /// The sets of `SIGNAL_SETS`, which only the process itself knows.
+    pub(crate) signals: Option<[u64; 5]>,
+    pub(crate) affinity: u64,
+    /// The soft and the hard limit of each resource.
+    pub(crate) limits: &'a [[u64; 2]],
 }
 
 pub(crate) enum Content {
@@ -92,6 +118,8 @@ pub(crate) const FILES: &[(&str, Content)] = &[
 
     ("/proc/sys/fs/file-max", Fixed("1048576\n")),
     ("/proc/sys/fs/nr_open", Fixed("1048576\n")),
+    ("/proc/sys/fs/pipe-max-size", Fixed("1048576\n")),
+    ("/proc/sys/kernel/cap_last_cap", Fixed("40\n")),
     ("/proc/sys/kernel/hostname", Computed(|facts| format!("{}\n", facts.host_name))),
     ("/proc/sys/kernel/ngroups_max", Fixed("65536\n")),
     ("/proc/sys/kernel/osrelease", Computed(|_| format!("{RELEASE}\n"))),
@@ -113,6 +141,7 @@ pub(crate) const FILES: &[(&str, Content)] = &[
     ("/sys/devices/system/cpu/present", Computed(list_processors)),
     ("/sys/kernel/mm/transparent_hugepage/defrag", Fixed("always madvise [never]\n")),
     ("/sys/kernel/mm/transparent_hugepage/enabled", Fixed("always madvise [never]\n")),
+    ("/sys/kernel/mm/transparent_hugepage/hpage_pmd_size", Fixed("2097152\n")),
 ];
 
 pub(crate) fn find_content(path: &[u8]) -> Option<&'static Content> {
@@ -204,12 +233,19 @@ fn format_uuid([high, low]: [u64; 2]) -> String {
 }
 
 fn describe_limits(facts: &Facts<'_>) -> String {
-    let [soft, hard] = facts.max_open_files;
+    let mut text = format!(
+        "{:26}{:21}{:21}Units\n",
+        "Limit", "Soft Limit", "Hard Limit"
+    );
 
-    format!(
-        "{:26}{:21}{:21}Units\n{:26}{soft:<21}{hard:<21}files\n",
-        "Limit", "Soft Limit", "Hard Limit", "Max open files"
-    )
+    for ((name, unit), limits) in LIMITS.into_iter().zip(facts.limits) {
+        let [soft, hard] = limits.map(|limit| match limit {
+            u64::MAX => "unlimited".into(),
+            _ => format!("{limit}"),
+        });
+        text += &format!("Max {name:22}{soft:21}{hard:21}{unit}\n");
+    }
+    text
 }
 
 /// Has 52 fields.
@@ -253,22 +289,58 @@ fn describe_process(facts: &Facts<'_>) -> String {
     };
     let ids = format!("\t{USER}").repeat(4);
 
-    format!(
+    let mut text = format!(
         "Name:\t{}\nState:\t{state}\nTgid:\t{id}\nPid:\t{id}\nPPid:\t{}\nTracerPid:\t0\nUid:{ids}\n\
-         Gid:{ids}\nVmPeak:\t{MAPPED_KIB:8} kB\nVmSize:\t{MAPPED_KIB:8} kB\n\
-         VmHWM:\t{RESIDENT_KIB:8} kB\nVmRSS:\t{RESIDENT_KIB:8} kB\nVmSwap:\t       0 kB\n\
-         Threads:\t{}\n",
+         Gid:{ids}\nFDSize:\t1024\nGroups:\t{USER} \nVmPeak:\t{MAPPED_KIB:8} kB\n\
+         VmSize:\t{MAPPED_KIB:8} kB\nVmHWM:\t{RESIDENT_KIB:8} kB\nVmRSS:\t{RESIDENT_KIB:8} kB\n\
+         VmSwap:\t       0 kB\nThreads:\t{}\n",
         facts.name,
         parent.max(1),
         facts.threads
+    );
+
+    let signals = SIGNAL_SETS
+        .into_iter()
+        .zip(facts.signals.into_iter().flatten());
+    let capabilities = ["CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"].map(|name| (name, 0));
+    for (name, set) in signals.chain(capabilities) {
+        text += &format!("{name}:\t{set:016x}\n");
+    }
+
+    text + &format!(
+        "Cpus_allowed:\t{:x}\nCpus_allowed_list:\t{}\nMems_allowed_list:\t0\n\
+         voluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n",
+        facts.affinity,
+        list_ranges(facts.affinity)
     )
+}
+
+/// Returns the set bits in a form such as `0-2,5`.
+fn list_ranges(mut bits: u64) -> String {
+    let mut ranges = Vec::new();
+
+    while bits != 0 {
+        let first = bits.trailing_zeros();
+        let last = first + (bits >> first).trailing_ones() - 1;
+        bits &= !(u64::MAX >> (63 - last));
+
+        ranges.push(match first == last {
+            true => format!("{first}"),
+            false => format!("{first}-{last}"),
+        });
+    }
+    ranges.join(",")
 }
 
 #[cfg(test)]
 mod tests {
-    use alloc::vec::Vec;
-
     use super::*;
+
+    #[test]
+    fn processors_are_listed_in_ranges() {
+        assert_eq!(list_ranges(0b10_0111), "0-2,5");
+        assert_eq!(list_ranges(u64::MAX), "0-63");
+    }
 
     #[test]
     fn fields_of_stat_have_the_positions_of_the_manual() {
@@ -287,7 +359,9 @@ mod tests {
             process: &process,
             name: "a",
             threads: 3,
-            max_open_files: [0; 2],
+            signals: None,
+            affinity: 1,
+            limits: &[],
         });
         let fields: Vec<&str> = text.split_whitespace().collect();
 

@@ -36,6 +36,9 @@ pub(crate) struct Timer {
     pub(crate) is_absolute: bool,
     /// 0 for a timer that expires once.
     pub(crate) interval: u64,
+    /// The further expirations behind the pending signal, and those behind the last delivered one.
+    pub(crate) missed: u64,
+    pub(crate) overruns: u32,
 }
 
 #[derive(Default)]
@@ -50,6 +53,8 @@ impl Timers {
             deadline: None,
             is_absolute: false,
             interval: 0,
+            missed: 0,
+            overruns: 0,
         });
     }
 

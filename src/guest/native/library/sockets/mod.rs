@@ -311,7 +311,7 @@ impl Socket {
         deny_urgent_data(flags)?;
 
         match self {
-            Socket::Network(socket) => socket.receive(buffers, flags),
+            Socket::Network(socket) => socket.receive(buffers, max_control_bytes, flags),
             Socket::Local(socket) => socket.receive(buffers, max_control_bytes, flags),
         }
     }

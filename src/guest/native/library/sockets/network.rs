@@ -4,6 +4,7 @@
 //! descriptor.
 
 use alloc::vec::Vec;
+use core::net::Ipv4Addr;
 
 use super::{
     AF_INET, Direction, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, OptionName, Outgoing, SOCK_STREAM,
@@ -16,11 +17,17 @@ use crate::link;
 use crate::pointer::Buffers;
 use crate::state::{Process, with};
 use crate::wire::events::{ERROR, WRITABLE};
-use crate::wire::{self, Protocol, Reply, Request, SocketAddress, SocketId, SocketRequest};
+use crate::wire::{self, Protocol, Reply, Request, SocketAddress, SocketId, SocketRequest, ipv6};
 
 /// A program that offers far more than fits would otherwise copy it all in each call.
 const MAX_BYTES_PER_REQUEST: usize = 128 << 10;
 const AF_UNSPEC: u16 = 0;
+const MSG_CTRUNC: u32 = 8;
+
+// The levels of options and of control messages.
+const IP: u32 = 0;
+const SOCKET: u32 = 1;
+const IPV6: u32 = 41;
 
 #[derive(Clone, Copy)]
 pub(crate) struct NetworkSocket {
@@ -154,24 +161,20 @@ impl NetworkSocket {
     }
 
     pub(super) fn set_option(self, (level, name): OptionName, value: &[u8]) -> Result {
-        const IP: u32 = 0;
-        const SOCKET: u32 = 1;
-        const IPV6: u32 = 41;
-
         let turns_on = value.iter().any(|byte| *byte != 0);
         match (level, name) {
             _ if !turns_on => {}
-            // `IPV6_RECVPKTINFO`, `IPV6_RECVHOPLIMIT` and `IPV6_RECVTCLASS`.
-            (IPV6, 49 | 51 | 66) => {
+            // `IPV6_RECVHOPLIMIT` and `IPV6_RECVTCLASS`.
+            (IPV6, 51 | 66) => {
                 return deny(
-                    format_args!("to get control messages of IPv6"),
+                    format_args!("to get control messages of IPv6, with the socket option {name}"),
                     Errno::NOPROTOOPT,
                 );
             }
-            // `IP_PKTINFO`, `IP_RECVTTL`, `IP_RECVTOS`, `IP_RECVORIGDSTADDR` and the timestamps.
-            (IP, 8 | 12 | 13 | 20) | (SOCKET, 29 | 35 | 37) => {
+            // `IP_RECVTTL`, `IP_RECVTOS`, `IP_RECVORIGDSTADDR` and the timestamps.
+            (IP, 12 | 13 | 20) | (SOCKET, 29 | 35 | 37) => {
                 return deny(
-                    format_args!("to get control messages of IP"),
+                    format_args!("to get control messages of IP, with the socket option {name}"),
                     Errno::NOPROTOOPT,
                 );
             }
@@ -194,9 +197,14 @@ impl NetworkSocket {
         }
     }
 
-    pub(super) fn receive(self, buffers: &Buffers<'_>, flags: usize) -> Result<Received> {
+    pub(super) fn receive(
+        self,
+        buffers: &Buffers<'_>,
+        max_control_bytes: usize,
+        flags: usize,
+    ) -> Result<Received> {
         if self.protocol != Protocol::Tcp {
-            return self.receive_datagram(buffers, flags);
+            return self.receive_datagram(buffers, max_control_bytes, flags);
         }
 
         Ok(Received {
@@ -230,7 +238,12 @@ impl NetworkSocket {
         Ok(outgoing.bytes.len())
     }
 
-    fn receive_datagram(mut self, buffers: &Buffers<'_>, flags: usize) -> Result<Received> {
+    fn receive_datagram(
+        mut self,
+        buffers: &Buffers<'_>,
+        max_control_bytes: usize,
+        flags: usize,
+    ) -> Result<Received> {
         let deadline = self.find_deadline(Direction::Input);
         let limit = buffers.len();
         let peeks = flags & MSG_PEEK != 0;
@@ -245,6 +258,20 @@ impl NetworkSocket {
 
         let whole_size = reply.values[0] as usize;
         let size = buffers.scatter(&reply.bytes)?;
+
+        let mut control = Vec::new();
+        if self.protocol == Protocol::Udp && max_control_bytes > 0 {
+            control = self.describe_arrival(SocketAddress::unpack(reply.values[1]));
+        }
+
+        let truncations = [
+            (size < whole_size, MSG_TRUNC as u32),
+            (control.len() > max_control_bytes, MSG_CTRUNC),
+        ];
+        if control.len() > max_control_bytes {
+            control.clear();
+        }
+
         Ok(Received {
             size: if flags & MSG_TRUNC == 0 {
                 size
@@ -252,13 +279,53 @@ impl NetworkSocket {
                 whole_size
             },
             sender: self.encode_address(&reply),
-            control: Vec::new(),
-            flags: if size < whole_size {
-                MSG_TRUNC as u32
-            } else {
-                0
-            },
+            control,
+            flags: truncations
+                .map(|(is_cut, flag)| u32::from(is_cut) * flag)
+                .iter()
+                .sum(),
         })
+    }
+
+    /// Returns the control messages of `IP_PKTINFO` and `IPV6_RECVPKTINFO` (`man 7 ip`, `man 7 ipv6`), with
+    /// which servers of DNS learn their own address. Each interface has one.
+    fn describe_arrival(self, sender: SocketAddress) -> Vec<u8> {
+        const IP_PKTINFO: u32 = 8;
+        const IPV6_RECVPKTINFO: u32 = 49;
+        const IPV6_PKTINFO: u32 = 50;
+
+        let own = with(|process| process.node.settings.address);
+        let (interface, address) = match sender.host {
+            ipv6::LOOPBACK => (1u32, ipv6::LOOPBACK),
+            host if host >> 24 == 127 => (1, Ipv4Addr::LOCALHOST.to_bits()),
+            host => (if host == own { 1 } else { 2 }, own),
+        };
+
+        let is_on = |name| {
+            self.get_option(name)
+                .is_ok_and(|value| value.iter().any(|byte| *byte != 0))
+        };
+        let mut control = Vec::new();
+        let mut add = |level: u32, kind: u32, body: &[u8]| {
+            control.extend((16 + body.len()).to_le_bytes());
+            control.extend([level, kind].map(u32::to_le_bytes).as_flattened());
+            control.extend(body);
+            control.resize(control.len().next_multiple_of(8), 0);
+        };
+
+        let index = interface.to_le_bytes();
+        if self.is_ipv6 && is_on((IPV6, IPV6_RECVPKTINFO)) {
+            add(
+                IPV6,
+                IPV6_PKTINFO,
+                &[&ipv6::expand(address).octets()[..], &index].concat(),
+            );
+        }
+        if address != ipv6::LOOPBACK && is_on((IP, IP_PKTINFO)) {
+            let bytes = address.to_be_bytes();
+            add(IP, IP_PKTINFO, [index, bytes, bytes].as_flattened());
+        }
+        control
     }
 
     fn send_stream(mut self, bytes: &[u8], flags: usize) -> Result {
@@ -349,9 +416,9 @@ impl NetworkSocket {
     fn send_without_reply(self, process: &mut Process, bytes: &[u8]) -> bool {
         let state = process.descriptors.sockets.get(&self.id);
         let noticed_bytes = process.link.noticed_bytes + bytes.len().max(1);
-        let fits = state.is_some_and(|state| state.has_spare_room)
+        let fits = state.is_some_and(|state| state.has_spare_room && !state.is_shared)
             && noticed_bytes <= wire::MAX_NOTICED_BYTES;
-        if !fits || !process.has_sockets_alone() {
+        if !fits {
             return false;
         }
 
@@ -365,11 +432,10 @@ impl NetworkSocket {
     fn take_preview(self, process: &mut Process, limit: usize) -> Option<Vec<u8>> {
         let mut previews = process.link.previews.iter();
         let index = previews.position(|(id, bytes)| *id == self.id && bytes.len() <= limit)?;
-        if !process.has_sockets_alone() {
-            return None;
-        }
 
-        process.descriptors.sockets.get_mut(&self.id)?.events = WRITABLE;
+        let state = process.descriptors.sockets.get_mut(&self.id);
+        state.filter(|state| !state.is_shared)?.events = WRITABLE;
+
         let peeks = false;
         self.give_notice(process, SocketRequest::Receive { limit, peeks });
         Some(process.link.previews.swap_remove(index).1)

@@ -1,0 +1,152 @@
+//! The shared memory of System V. The real kernel would connect the hosts, and keep a segment after the
+//! run. So the simulator has the table, and a file for each segment.
+
+use alloc::format;
+use core::ops::Range;
+
+use crate::denials::deny;
+use crate::kernel::{
+    self, Errno, MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_SHARED, O_RDWR, PAGE_BYTES, PROT_EXEC,
+    PROT_READ, PROT_WRITE, Result,
+};
+use crate::layouts::SegmentStatus;
+use crate::paths::locate_stand_in;
+use crate::pointer::Pointer;
+use crate::state::{Process, with};
+use crate::structures::Word;
+use crate::wire::calls::numbers as nr;
+use crate::wire::{self, MemoryRequest, Reply, Request, SEGMENT_FOLDER, SharedSegment};
+
+pub(crate) struct Attachment {
+    id: u32,
+    pages: Range<usize>,
+}
+
+pub(crate) fn shmget(key: i32, size: usize, flags: u32) -> Result {
+    const SHM_HUGETLB: u32 = 0o4_000;
+
+    if flags & SHM_HUGETLB != 0 {
+        return Err(Errno::NOMEM);
+    }
+
+    let size = size as u64;
+    let reply = with(|process| request(process, MemoryRequest::Find { key, size, flags }))?;
+    Ok(reply.values[0] as usize)
+}
+
+pub(crate) fn shmat(id: u32, address: Word<'_>, flags: u32) -> Result {
+    const SHM_RDONLY: u32 = 0o10_000;
+    const SHM_RND: u32 = 0o20_000;
+    const SHM_REMAP: u32 = 0o40_000;
+    const SHM_EXEC: u32 = 0o100_000;
+
+    let start = address.number() / PAGE_BYTES * PAGE_BYTES;
+    let placement = match (start, flags & SHM_REMAP) {
+        _ if start != address.number() && flags & SHM_RND == 0 => return Err(Errno::INVAL),
+        (0, 0) => 0,
+        (0, _) => return Err(Errno::INVAL),
+        (_, 0) => MAP_FIXED_NOREPLACE,
+        _ => MAP_FIXED,
+    };
+
+    let writes = flags & SHM_RDONLY == 0;
+    let executes = flags & SHM_EXEC != 0;
+    let rights =
+        PROT_READ | (usize::from(writes) * PROT_WRITE) | (usize::from(executes) * PROT_EXEC);
+
+    with(|process| {
+        let [size, _] = request(process, MemoryRequest::Attach { id, writes })?.values;
+        let size = (size as usize).next_multiple_of(PAGE_BYTES);
+
+        let path = locate_stand_in(format!("/{SEGMENT_FOLDER}/{id}").as_bytes());
+        let mapped = kernel::open(&path, O_RDWR).and_then(|file| {
+            let pages = start..start.saturating_add(size);
+
+            // SAFETY: the program has asked to replace this memory, if any.
+            let mapped = unsafe { kernel::map(pages, [rights, MAP_SHARED | placement], (file, 0)) };
+            kernel::close(file).and(mapped)
+        });
+
+        let Ok(start) = mapped else {
+            request(process, MemoryRequest::Detach { id })?;
+            return Err(Errno::INVAL);
+        };
+
+        let pages = start..start + size;
+        forget_attachments(process, &pages);
+        process.attachments.push(Attachment { id, pages });
+        process.node.has_segments = true;
+        process.begin_sharing();
+        Ok(start)
+    })
+}
+
+pub(crate) fn shmdt(address: usize) -> Result {
+    with(|process| {
+        let mut attachments = process.attachments.iter();
+        let attachment = attachments.find(|one| one.pages.start == address);
+        let pages = attachment.ok_or(Errno::INVAL)?.pages.clone();
+
+        // SAFETY: the memory belongs to the program.
+        unsafe { kernel::syscall(nr::munmap, [pages.start, pages.len()]) }?;
+        forget_attachments(process, &pages);
+        Ok(0)
+    })
+}
+
+pub(crate) fn shmctl(id: u32, command: i32, status: Pointer<'_, SegmentStatus>) -> Result {
+    const IPC_RMID: i32 = 0;
+    const IPC_SET: i32 = 1;
+    const IPC_STAT: i32 = 2;
+    const SHM_LOCK: i32 = 11;
+    const SHM_UNLOCK: i32 = 12;
+
+    let ask = |wanted| with(|process| request(process, wanted));
+    match command {
+        IPC_RMID => ask(MemoryRequest::Remove { id }).map(|_| 0),
+        IPC_SET => {
+            let mode = status.read()?.mode;
+            ask(MemoryRequest::ChangeMode { id, mode }).map(|_| 0)
+        }
+        IPC_STAT => {
+            let segment = wire::decode(&ask(MemoryRequest::Describe { id })?.bytes);
+            status.write(convert(
+                &segment.expect("the simulator describes the segment"),
+            ))
+        }
+        SHM_LOCK | SHM_UNLOCK => ask(MemoryRequest::Describe { id }).map(|_| 0),
+        _ => deny(
+            format_args!("the command {command} of `shmctl`"),
+            Errno::INVAL,
+        ),
+    }
+}
+
+/// The process no longer has what was mapped at `pages`.
+pub(crate) fn forget_attachments(process: &mut Process, pages: &Range<usize>) {
+    let is_gone = |one: &Attachment| pages.start <= one.pages.start && one.pages.end <= pages.end;
+
+    while let Some(index) = process.attachments.iter().position(is_gone) {
+        let id = process.attachments.remove(index).id;
+        let _ = request(process, MemoryRequest::Detach { id });
+    }
+}
+
+pub(crate) fn request(process: &mut Process, request: MemoryRequest) -> Result<Reply> {
+    let caller = process.id;
+    process.request(Request::Memory { caller, request })
+}
+
+fn convert(segment: &SharedSegment) -> SegmentStatus {
+    SegmentStatus {
+        key: segment.key,
+        owners: [with(|process| process.find_user()); 4],
+        mode: segment.mode,
+        size: segment.size,
+        times: [segment.attached, segment.detached, segment.changed],
+        creator: segment.creator,
+        last_user: segment.last_user,
+        attachments: segment.attachments,
+        ..SegmentStatus::default()
+    }
+}

@@ -1,0 +1,46 @@
+//! What the library must know about an executable. All addresses are those of its file.
+
+use super::alloc::vec::Vec;
+use super::{Field, declare_structs};
+
+/// The weight of the hook whose thread is `sysmon` of Go. It exceeds each allowance of steps.
+pub(crate) const MARKS_MONITOR: u32 = 1 << 30;
+
+declare_structs! {
+    struct Image {
+        is_static: bool,
+        is_relocatable: bool,
+        /// The lowest address.
+        start: u64,
+        entry: u64,
+        /// The address of the table of segments.
+        headers: u64,
+        header_count: u64,
+        /// Only a static executable has some.
+        segments: Vec<Segment>,
+        /// Only a program in Go has some.
+        hooks: Vec<Hook>,
+    }
+
+    struct Segment {
+        address: u64,
+        size: u64,
+        offset: u64,
+        file_size: u64,
+        /// The bits of `mmap`.
+        rights: u32,
+    }
+
+    /// A function whose calls the library counts. A jump replaces its first instructions.
+    struct Hook {
+        address: u64,
+        /// The first instruction, which works at any address.
+        code: Vec<u8>,
+        /// The target of a `jbe` that follows it, or 0 if that stays in its place.
+        branch: u64,
+        /// The address behind these instructions.
+        next: u64,
+        /// The number of steps for which a call counts.
+        weight: u32,
+    }
+}
