@@ -47,6 +47,11 @@ def parse_options() -> argparse.Namespace:
     step.add_argument("files", nargs="+", type=Path, help="outputs of `measure`")
     step.add_argument("--seeds", type=parse_count, default=100, help="of an outage (default: 100)")
     step.add_argument("--scenarios", type=Path, metavar="DIR", help="keep the scenario files here")
+    step.add_argument(
+        "--servers",
+        action="store_true",
+        help="predict with the real etcd inside atropos instead of the models, and only for KILL",
+    )
 
     return parser.parse_args()
 
@@ -60,7 +65,7 @@ def main() -> None:
             systems = list(dict.fromkeys(options.systems))
             measure(options.layout, systems, options.signals, options.trials)
         else:
-            report(options.binary, options.files, options.seeds, options.scenarios)
+            report(options.binary, options.files, options.seeds, options.scenarios, options.servers)
     except* (BenchmarkError, OSError) as errors:
         error: BaseException = errors
         while isinstance(error, BaseExceptionGroup):

@@ -12,7 +12,13 @@ from pathlib import Path
 
 from errors import BenchmarkError
 from layout import Layout
-from scenarios import STARTED_SECONDS, describe_series, describe_trial
+from scenarios import (
+    STARTED_SECONDS,
+    describe_series,
+    describe_server_series,
+    describe_server_trial,
+    describe_trial,
+)
 from workload import Series, find_outage
 
 # A run with only writes has the verdict `unknown`.
@@ -23,14 +29,19 @@ IN_FLIGHT_SECONDS = 1
 
 
 class Predictor:
-    def __init__(self, binary: str, seeds: int, folder: Path) -> None:
+    def __init__(self, binary: str, seeds: int, folder: Path, runs_servers: bool) -> None:
+        self.runs_servers = runs_servers
         self.binary = binary
         self.seeds = seeds
         self.folder = folder
 
     def predict_latencies(self, system: str, layout: Layout, series: Series) -> dict[int, float]:
         """Returns the median at each member, in ms."""
-        scenario = self.save(system, layout, series.name, describe_series(system, layout, series))
+        text = describe_series(system, layout, series)
+        if self.runs_servers:
+            text = describe_server_series(layout, series)
+
+        scenario = self.save(system, layout, series.name, text)
         latencies_ms: dict[int, list[float]] = {member: [] for member in series.members}
 
         for operation in self.run(scenario, seed=0):
@@ -46,6 +57,9 @@ class Predictor:
     def predict_outages(self, system: str, layout: Layout, signal_name: str) -> list[float]:
         """Returns the outage of each seed in ms, which is infinite without a recovery."""
         text = describe_trial(system, layout, signal_name)
+        if self.runs_servers:
+            text = describe_server_trial(layout, signal_name)
+
         scenario = self.save(system, layout, signal_name, text)
 
         def predict(seed: int) -> float:

@@ -28,7 +28,9 @@ LOAD_COLUMNS = ["delays, ms", "busy cores, %", "median lateness, ms", "p99 of la
 Row = list[str]
 
 
-def report(binary: str, files: list[Path], seeds: int, scenarios: Path | None) -> None:
+def report(
+    binary: str, files: list[Path], seeds: int, scenarios: Path | None, runs_servers: bool
+) -> None:
     if shutil.which(binary) is None:
         raise BenchmarkError(f"`{binary}` is no program: run `cargo build --release` first")
 
@@ -39,9 +41,9 @@ def report(binary: str, files: list[Path], seeds: int, scenarios: Path | None) -
     with tempfile.TemporaryDirectory(prefix="real-servers-") as temporary:
         folder = scenarios or Path(temporary)
         folder.mkdir(parents=True, exist_ok=True)
-        predictor = Predictor(binary, seeds, folder)
+        predictor = Predictor(binary, seeds, folder, runs_servers)
 
-        for system in SYSTEMS:
+        for system in ["etcd"] if runs_servers else SYSTEMS:
             for table in tables:
                 measurements = [one for one in table if one.system == system]
                 latencies += compare_latencies(predictor, system, find_layout(table), measurements)
@@ -98,7 +100,7 @@ def compare_latencies(
 def compare_outages(
     predictor: Predictor, system: str, layout: Layout, measurements: list[Measurement]
 ) -> Iterator[Row]:
-    for signal_name in FAULT_OF_SIGNAL:
+    for signal_name in ["KILL"] if predictor.runs_servers else FAULT_OF_SIGNAL:
         measured = [one.value_ms for one in measurements if one.experiment == signal_name]
         if not measured:
             continue

@@ -3,6 +3,10 @@
 They contain the set-up and nothing that was measured. All timers come from the profiles.
 """
 
+import json
+import tomllib
+from pathlib import Path
+
 from layout import MEMBERS, PAIRS, Layout
 from workload import (
     FAULT_OF_SIGNAL,
@@ -18,6 +22,12 @@ from workload import (
 STARTED_SECONDS = 10
 
 SERIES_SECONDS = 60
+
+# Real servers take far longer to simulate. etcd has a new leader within this time.
+SERVER_SERIES_SECONDS = 10
+SERVER_TRIAL_SECONDS = 6
+
+HERE = Path(__file__).resolve().parent
 
 # Real ZooKeeper clients wait as long as the library does, and etcd clients retry without an end.
 CLIENT_TIMEOUT = f'timeout = "{OUTAGE_SECONDS_MAX}s"'
@@ -56,8 +66,52 @@ def describe_cluster(system: str, layout: Layout, series: Series, seconds: int) 
     else:
         lines += ['reads = "sync"' if series.operation == "sync-read" else 'reads = "local"']
 
+    lines += describe_network(layout, series)
+
+    writes = int(series.operation == "write")
+    lines += ["", "[clients]", f"count = {len(series.members)}", 'ask = "nearest"']
+    lines += [f'think = {{ uniform = ["{THINK_MS_MIN}ms", "{THINK_MS_MAX}ms"] }}']
+    lines += ["keys = 1", f"writes = {writes}", f"reads = {1 - writes}", "cas = 0"]
+    return [*lines, CLIENT_TIMEOUT]
+
+
+def describe_server_series(layout: Layout, series: Series) -> str:
+    seconds = STARTED_SECONDS + SERVER_SERIES_SECONDS
+    lines = describe_servers(layout, series, seconds, 1000 * LONG_DEADLINE_SECONDS)
+    return "\n".join(lines) + "\n"
+
+
+def describe_server_trial(layout: Layout, signal_name: str) -> str:
+    seconds = STARTED_SECONDS + SERVER_TRIAL_SECONDS
+    lines = describe_servers(layout, Series("write", "write"), seconds, layout.retry_ms())
+
+    lines += ["", "[[faults]]", f'kind = "{FAULT_OF_SIGNAL[signal_name]}"']
+    lines += [f"target = {FIRST_LEADER['etcd']}", f'at = "{STARTED_SECONDS}s"']
+    return "\n".join(lines) + "\n"
+
+
+def describe_servers(layout: Layout, series: Series, seconds: int, deadline_ms: int) -> list[str]:
+    """The servers are those of the example."""
+    example = tomllib.loads((HERE / "../../examples/servers/etcd/cluster.toml").read_text())
+    arguments = [series.operation, str(deadline_ms), *map(str, series.members)]
+
+    lines = ["edition = 2", 'protocol = "servers"', f"nodes = {len(MEMBERS)}"]
+    lines += [f'duration = "{seconds}s"']
+
+    lines += ["", "[servers]", f"processes = {json.dumps(example['servers']['processes'])}"]
+    lines += [f"client = {json.dumps(str(HERE / 'etcd_client.py'))}"]
+    lines += [f"client_arguments = {json.dumps(arguments)}"]
+    lines += ['workload = "unique-ids"', "verify_determinism = false"]
+    lines += describe_network(layout, series)
+
+    lines += ["", "[clients]", f"count = {len(series.members)}"]
+    lines += [f'think = {{ uniform = ["{THINK_MS_MIN}ms", "{THINK_MS_MAX}ms"] }}']
+    return [*lines, CLIENT_TIMEOUT]
+
+
+def describe_network(layout: Layout, series: Series) -> list[str]:
     # Routes would take a shorter way through the third member, which the proxy does not.
-    lines += ["", "[network]", "link = ["]
+    lines = ["", "[network]", "link = ["]
     for one, other in PAIRS:
         ends = f"from = [{one}, {other}], to = [{one}, {other}]"
         lines += [f'    {{ {ends}, latency = "{layout.delay_ms(one, other):g}ms" }},']
@@ -68,13 +122,7 @@ def describe_cluster(system: str, layout: Layout, series: Series, seconds: int) 
     lines += [f"clients = {list_places(series.members)}", 'same_region = "0.1ms"', "route = ["]
     for pair in PAIRS:
         lines += [f'    {{ between = {list_places(pair)}, latency = "0.2ms" }},']
-    lines += ["]"]
-
-    writes = int(series.operation == "write")
-    lines += ["", "[clients]", f"count = {len(series.members)}", 'ask = "nearest"']
-    lines += [f'think = {{ uniform = ["{THINK_MS_MIN}ms", "{THINK_MS_MAX}ms"] }}']
-    lines += ["keys = 1", f"writes = {writes}", f"reads = {1 - writes}", "cas = 0"]
-    return [*lines, CLIENT_TIMEOUT]
+    return [*lines, "]"]
 
 
 def list_places(members: tuple[int, ...]) -> str:

@@ -2,7 +2,8 @@
 # Runs the examples with real servers, and checks what each must and must not lose.
 #
 # Usage: tests/runners/servers.sh ATROPOS [SEEDS] [PART...]. The parts are sqlite, redis, sentinel,
-# openraft and zookeeper. The first two run SEEDS seeds of each variant, by default 50; the others fewer.
+# openraft, zookeeper, etcd, postgresql and nats. The first two run SEEDS seeds of each variant, by default 50;
+# the others fewer.
 set -euo pipefail
 
 [ $# -ge 1 ] || { echo "usage: $0 ATROPOS [SEEDS] [PART...]" >&2; exit 2; }
@@ -35,6 +36,19 @@ expect() {
 
     echo "$2: $count of $all seeds"
     [ "$count" -gt 0 ] && { [ "$1" = some ] || [ "$count" -eq "$all" ]; }
+}
+
+# repeat NAME SCENARIO SEEDS FLAGS... demands the digests of the last sweep, with the files in another folder.
+repeat() {
+    local folder
+    folder=$(dirname "$2")
+    grep -o '"digest":"[0-9a-f]*"' runs >first
+
+    rm -rf copy
+    cp -r "$examples/$folder" copy
+    examples=$work sweep "copy/$(basename "$2")" "${@:3}"
+    grep -o '"digest":"[0-9a-f]*"' runs | cmp first -
+    echo "$1 has equal digests: $(wc -l <first) of $3 seeds"
 }
 
 valid='"settings":"[0-9a-f]*","verdict":"valid"'
@@ -73,13 +87,7 @@ test_sentinel() {
 
     sweep redis/sentinel.toml $((seeds / 5))
     expect some "Redis with Sentinel loses writes" "$lost"
-    grep -o '"digest":"[0-9a-f]*"' runs >first
-
-    # The second time, the files are in another folder.
-    cp -r "$examples/redis" copy
-    examples=$work sweep copy/sentinel.toml $((seeds / 5))
-    grep -o '"digest":"[0-9a-f]*"' runs | cmp first -
-    echo "Redis with Sentinel has equal digests: $(wc -l <first) of $((seeds / 5)) seeds"
+    repeat "Redis with Sentinel" redis/sentinel.toml $((seeds / 5))
 }
 
 test_openraft() {
@@ -105,7 +113,59 @@ test_zookeeper() {
     "$atropos" compare "$examples/zookeeper/compare.toml" --seeds 0..2 --quiet
 }
 
-[ $# -gt 0 ] || set -- sqlite redis sentinel openraft zookeeper
+test_etcd() {
+    has etcd json etcd-server || return 0
+
+    for cpus in 2 8; do
+        sweep etcd/cluster.toml $((seeds * 3 / 10)) --set servers.cpus=$cpus
+        expect all "etcd with $cpus processors is linearizable" "$valid"
+        repeat "etcd with $cpus processors" etcd/cluster.toml $((seeds * 3 / 10)) --set servers.cpus=$cpus
+    done
+
+    sweep etcd/cluster.toml $((seeds / 5)) --set 'servers.client_arguments=["--serializable"]'
+    expect some "etcd with serializable reads is not" '"failure_kind":"linearizability'
+}
+
+# isolate LEVEL_OF_POSTGRESQL LEVELS_OF_CHECK
+isolate() {
+    sweep postgresql/replica.toml $((seeds / 5)) --set "servers.client_arguments=[\"$1\"]" --set "check.levels=[$2]"
+}
+
+test_postgresql() {
+    has pg_isready psycopg2 "postgresql python3-psycopg2" || return 0
+
+    sweep postgresql/power-cuts.toml $((seeds / 5))
+    expect all "PostgreSQL loses nothing in power cuts" "$valid"
+    repeat PostgreSQL postgresql/power-cuts.toml $((seeds / 5))
+
+    sweep postgresql/power-cuts.toml $((seeds / 5)) --set 'servers.processes=["./start.sh -c fsync=off"]'
+    expect some "PostgreSQL with fsync=off loses writes" "$lost"
+
+    isolate SERIALIZABLE '"serializable"'
+    expect all "SERIALIZABLE is serializable" "$valid"
+
+    isolate "REPEATABLE READ" '"snapshot-isolation", "serializable"'
+    expect all "REPEATABLE READ is snapshot isolation" '"name":"snapshot-isolation","verdict":"valid"'
+    expect some "REPEATABLE READ shows write skew" 'G2-item'
+
+    isolate "READ COMMITTED" '"read-committed", "snapshot-isolation"'
+    expect all "READ COMMITTED is read committed" '"name":"read-committed","verdict":"valid"'
+    expect some "READ COMMITTED shows read skew" 'G-single-item'
+}
+
+test_nats() {
+    PATH=$PATH:/usr/sbin has nats-server venv "nats-server python3-venv" || return 0
+
+    /usr/bin/python3 -m venv --without-pip "$work/venv"
+    python3 -m pip install --quiet --disable-pip-version-check --target "$(echo "$work"/venv/lib/*/site-packages)" nats-py
+    local interpreter=servers.client_interpreter=\"$work/venv/bin/python\"
+
+    sweep nats/jetstream.toml $((seeds / 10)) --set "$interpreter"
+    expect some "NATS JetStream is valid" "$valid"
+    repeat "NATS JetStream" nats/jetstream.toml $((seeds / 10)) --set "$interpreter"
+}
+
+[ $# -gt 0 ] || set -- sqlite redis sentinel openraft zookeeper etcd postgresql nats
 for part in "$@"; do
     "test_$part"
 done

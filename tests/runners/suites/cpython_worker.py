@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Runs the tests of one module of CPython, and prints a line before and after each.
 
-Usage: worker.py MODULE [FILE], where FILE lists the only tests to run.
+Usage: cpython_worker.py MODULE [FILE], where FILE lists the only tests to run.
 """
 
 import importlib

@@ -1,30 +1,24 @@
-#!/usr/bin/env python3
-"""Runs CPython's own tests on Linux and on a simulated host, and compares the results.
+"""Runs the tests of another project on Linux and on a simulated host, and compares the results.
 
-Needs Debian's `libpython3.11-testsuite`, `unshare` and `ip`. Of the tests that pass on Linux, 95 % must
-pass in atropos, and 85 % in each module. `exceptions.tsv` must give the reason for each other one.
+Needs `unshare` and `ip`. Of the tests that pass on Linux, 95 % must pass in atropos, and 85 % in
+each module. A table must give the reason for each other one.
 """
 
 import argparse
 import fnmatch
 import json
 import os
-import re
+import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import Protocol
 
-HERE = Path(__file__).resolve().parent
-PYTHON = "/usr/bin/python3"
-NAMES = """os posix io fcntl mmap select selectors poll epoll socket signal threading time subprocess
-    shutil tempfile asyncio multiprocessing_fork"""
-MODULES = [f"test_{name}" for name in NAMES.split()]
 MIN_SHARE = 0.95
 MIN_SHARE_OF_MODULE = 0.85
 NOBODY = 65534
-LINE = re.compile(r"@@ (start|passed|failed|skipped|end) (\S+) ?(.*)")
 
 SCENARIO = """\
 protocol = "servers"
@@ -33,9 +27,9 @@ duration = "2h"
 clients.count = 0
 
 [servers]
-bin = "worker.py"
-client = "worker.py"
-processes = ["{python} {{{{ bin }}}} {module} {{{{ bin }}}}.wanted"]
+bin = "{program}"
+client = "{program}"
+processes = [{command}]
 verify_determinism = false
 turn_timeout = "20s"
 """
@@ -44,12 +38,19 @@ turn_timeout = "20s"
 Results = dict[str, tuple[str, str]]
 
 
-def parse(output: str, last_words: str) -> tuple[Results, bool]:
-    """Also returns true if the worker has finished. An unfinished test gets `last_words`."""
-    results: Results = {}
-    for outcome, test, reason in LINE.findall(output):
-        results[test] = ("failed", last_words) if outcome == "start" else (outcome, reason)
-    return results, results.pop("all", None) is not None
+class Suite(Protocol):
+    modules: list[str]
+    # Has a pattern of tests and a reason in each row.
+    exceptions: Path
+
+    def install(self, module: str, folder: Path) -> Path:
+        """Puts the program that runs the tests into `folder`."""
+
+    def compose(self, module: str, program: str, selection: str | None) -> list[str]:
+        """Returns the command. The file `selection` has the only tests to run, one in each line."""
+
+    def parse(self, output: str, last_words: str) -> tuple[Results, bool]:
+        """Also returns true if the program has finished. A test that ended it gets `last_words`."""
 
 
 def isolate(command: list[str]) -> list[str]:
@@ -74,17 +75,17 @@ def isolate(command: list[str]) -> list[str]:
     ]
 
 
-def run_on_linux(module: str, folder: Path) -> Results:
-    folder.chmod(0o777)
-    worker = shutil.copy(HERE / "worker.py", folder)
-    environment = {"PATH": os.environ["PATH"], "LANG": "C.UTF-8", "TMPDIR": str(folder)}
-
+def run_on_linux(suite: Suite, module: str, program: Path) -> Results:
     # A test can leave a process that keeps a pipe open.
-    with tempfile.TemporaryFile() as output:
+    with (
+        tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder,
+        tempfile.TemporaryFile() as output,
+    ):
+        os.chmod(folder, 0o777)
         subprocess.run(
-            isolate([PYTHON, "-B", str(worker), module]),
+            isolate(suite.compose(module, str(program), None)),
             cwd=folder,
-            env=environment,
+            env={"PATH": os.environ["PATH"], "LANG": "C.UTF-8", "TMPDIR": folder},
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
@@ -94,20 +95,24 @@ def run_on_linux(module: str, folder: Path) -> Results:
         output.seek(0)
         text = output.read().decode(errors="replace")
 
-    results, is_finished = parse(text, "")
+    results, is_finished = suite.parse(text, "")
     if not is_finished:
         sys.exit(f"{module} has not finished on Linux:\n{text[-2000:]}")
     return results
 
 
-def run_in_atropos(atropos: str, module: str, tests: list[str], folder: Path) -> Results:
+def run_in_atropos(
+    atropos: str, suite: Suite, module: str, program: Path, tests: list[str]
+) -> Results:
     """A test that ends the run hides no other one, because the rest gets a new run."""
-    shutil.copy(HERE / "worker.py", folder)
-    (folder / "test.toml").write_text(SCENARIO.format(python=PYTHON, module=module))
+    folder = program.parent
+    words = suite.compose(module, "{{ bin }}", "{{ bin }}.wanted")
+    command = json.dumps(" ".join(shlex.quote(word) for word in words))
+    (folder / "test.toml").write_text(SCENARIO.format(program=program.name, command=command))
     results: Results = {}
 
     while rest := [test for test in tests if test not in results]:
-        (folder / "worker.py.wanted").write_text("\n".join(rest))
+        Path(f"{program}.wanted").write_text("\n".join(rest))
         shutil.rmtree(folder / "results", ignore_errors=True)
         ended = subprocess.run(
             [atropos, "run", "test.toml"],
@@ -119,43 +124,44 @@ def run_in_atropos(atropos: str, module: str, tests: list[str], folder: Path) ->
 
         log = "".join(path.read_text() for path in folder.glob("results/test/*/n0.log"))
         last_words = " ".join((ended.stderr + ended.stdout).split())[:300]
-        new, is_finished = parse(log, f"ends the run: {last_words}")
+        new, is_finished = suite.parse(log, f"ends the run: {last_words}")
+        has_advanced = any(test in new for test in rest)
         results |= new
 
-        if is_finished or not new:
+        if is_finished or not has_advanced:
             return {test: results.get(test, ("failed", "did not start")) for test in tests}
     return results
 
 
-def read_exceptions() -> list[str]:
-    rows = (HERE / "exceptions.tsv").read_text().splitlines()[1:]
-    return [row.split("\t")[0] for row in rows]
+def list_passing_tests(suite: Suite, module: str, program: Path, keep: Path | None) -> list[str]:
+    kept = keep / f"{module.replace('/', '_')}.json" if keep else None
+    if kept and kept.exists():
+        return list(json.loads(kept.read_text()))
+
+    real = run_on_linux(suite, module, program)
+    tests = [test for test, (outcome, _) in real.items() if outcome == "passed"]
+    if kept:
+        kept.write_text(json.dumps(tests))
+    return tests
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+def compare(suite: Suite, description: str | None) -> None:
+    parser = argparse.ArgumentParser(description=description)
     parser.add_argument("atropos", type=os.path.abspath)
-    parser.add_argument("modules", nargs="*", default=MODULES)
+    parser.add_argument("modules", nargs="*", default=suite.modules)
     parser.add_argument("--keep", type=Path, help="keep the results of Linux in this folder")
     options = parser.parse_intermixed_args()
 
-    patterns = read_exceptions()
+    patterns = [row.split("\t")[0] for row in suite.exceptions.read_text().splitlines()[1:]]
     problems = []
     totals = [0, 0]
 
     for module in options.modules:
-        kept = options.keep and options.keep / f"{module}.json"
-        if kept and kept.exists():
-            tests = json.loads(kept.read_text())
-        else:
-            with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-                real = run_on_linux(module, Path(folder))
-            tests = [test for test, (outcome, _) in real.items() if outcome == "passed"]
-            if kept:
-                kept.write_text(json.dumps(tests))
-
         with tempfile.TemporaryDirectory() as folder:
-            results = run_in_atropos(options.atropos, module, tests, Path(folder))
+            os.chmod(folder, 0o755)
+            program = suite.install(module, Path(folder))
+            tests = list_passing_tests(suite, module, program, options.keep)
+            results = run_in_atropos(options.atropos, suite, module, program, tests)
 
         others = {test: results[test] for test in tests if results[test][0] != "passed"}
         passed = len(tests) - len(others)
@@ -165,7 +171,9 @@ def main() -> None:
         if passed < MIN_SHARE_OF_MODULE * len(tests):
             problems.append(f"too few tests of {module} pass")
         for test, (outcome, reason) in others.items():
-            if not any(fnmatch.fnmatchcase(test, f"*.{pattern}") for pattern in patterns):
+            if not any(
+                fnmatch.fnmatchcase(f"{module}.{test}", f"*.{pattern}") for pattern in patterns
+            ):
                 print(f"  without a reason: {test} {outcome}: {reason}", flush=True)
                 problems.append(f"{test} has no reason")
 
@@ -174,7 +182,3 @@ def main() -> None:
         problems.append("too few tests pass")
     if problems:
         sys.exit(f"{len(problems)} problems, such as: {problems[0]}")
-
-
-if __name__ == "__main__":
-    main()
