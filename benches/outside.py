@@ -144,7 +144,8 @@ def compare(atropos: str, name: str, rate: int, seconds: int, folder: Path) -> N
     flags = [str(path), *(f"--set={one}" for one in [*settings, f"duration={seconds}s"])]
 
     start = measure_children()
-    subprocess.run([atropos, "run", *flags, "--quiet", "--out", folder / "run"], check=True)
+    command = [atropos, "run", *flags, "--quiet", "--out", str(folder / "run")]
+    subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
     inside = measure_children() - start
 
     with next((folder / "run").rglob("ops.csv")).open() as table:

@@ -76,9 +76,9 @@ pub(super) struct Kernel {
     processes: Processes,
     /// The programs that need a turn to learn of a change.
     uninformed: BTreeSet<ProgramIndex>,
-    /// The processes among them whose sockets have changed.
+    /// The processes whose sockets have changed. Their programs need a turn too.
     with_woken_sockets: BTreeSet<Caller>,
-    /// The programs among them for which another one may have changed something real.
+    /// The uninformed programs for which another one may have changed something real.
     with_foreign_changes: BTreeSet<ProgramIndex>,
     /// The process of each program that takes its turns, unless that is the first one.
     takers: BTreeMap<ProgramIndex, Slot>,

@@ -27,7 +27,7 @@ struct Stream {
 }
 
 pub(crate) fn has_buffered_stdout() -> bool {
-    // SAFETY: the stream lives as long as the process, and only the thread with the baton runs.
+    // SAFETY: the stream lives as long as the process, which has one real thread.
     let stream = unsafe { (&raw const _IO_2_1_stdout_).read_volatile() };
     stream.write_pointer > stream.write_base
 }
