@@ -323,7 +323,7 @@ fn sweep_continues_after_a_panic() {
         execute_command_with_runner("panic", &run_with_panic, &["run", "--seeds", "0..3"]);
     assert_eq!(code, ExitCode::Violation);
     assert_eq!(
-        text.matches("panic: after 0 events: a leader without a term")
+        text.matches("panic: after 0 events: a leader\n    without a term")
             .count(),
         1,
         "{text}"

@@ -170,12 +170,18 @@ fn format_unstated_time(check: &CheckResult) -> String {
 
 /// Returns one line with the check, the time and the detail of a violation.
 pub(crate) fn format_violation_reason(check: &CheckResult) -> String {
+    let reason = format_lines_of_violation(check);
+    let lines: Vec<&str> = reason.lines().map(str::trim).collect();
+
+    lines.join(if check.name == PANIC { " " } else { "; " })
+}
+
+/// Like [`format_violation_reason`], but a quoted log or assertion keeps its lines.
+pub(crate) fn format_lines_of_violation(check: &CheckResult) -> String {
     let at = format_unstated_time(check);
     let detail = shorten_message(check.detail.as_deref().unwrap_or_default());
-    let lines: Vec<&str> = detail.lines().map(str::trim).collect();
-    let separator = if check.name == PANIC { " " } else { "; " };
 
-    format!("{}: {at}{}", check.name, lines.join(separator))
+    format!("{}: {at}{detail}", check.name)
 }
 
 /// Returns the first check that keeps the run from being valid.

@@ -49,13 +49,20 @@ impl FirstFailure {
     fn format_reason_and_replay(&self, width: usize) -> String {
         let seed = format!("  {} {}  ", label_seed(self.is_regression), self.seed);
 
+        let mut lines = self.reason.lines();
+        let first = lines.next().unwrap_or_default();
+
         // The seed of a guided run can fill a line.
-        let reason = if seed.len() > width / 2 {
-            let reason = wrap_last_column("  ", &self.reason, width);
+        let mut reason = if seed.len() > width / 2 {
+            let reason = wrap_last_column("  ", first, width);
             format!("{}\n{reason}", seed.trim_end())
         } else {
-            wrap_last_column(&seed, &self.reason, width)
+            wrap_last_column(&seed, first, width)
         };
+
+        for line in lines {
+            reason += &format!("\n{}", wrap_last_column("    ", line, width));
+        }
 
         format!("{reason}\n  {}\n", self.replay)
     }

@@ -17,7 +17,9 @@ use crate::cli::output::{
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
-use crate::report::summary_line::{LevelsOfLosses, format_violation_reason, surround_verdict};
+use crate::report::summary_line::{
+    LevelsOfLosses, format_lines_of_violation, format_violation_reason, surround_verdict,
+};
 use crate::report::wrap::{wrap_last_column, wrap_text};
 use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::run::CaveatTally;
@@ -384,11 +386,15 @@ impl<'a> ScenarioSweep<'a> {
             report_nondeterminism(mismatch, &mut difference)?;
         }
 
+        let violation = execution
+            .filter(|execution| execution.mismatch.is_none())
+            .and_then(|execution| execution.outcome.violation());
+
         let seed = record.forked_seed();
         self.first_failures.push(FirstFailure {
             kind: kind.clone(),
             is_regression,
-            reason: record.reason.clone(),
+            reason: violation.map_or_else(|| record.reason.clone(), format_lines_of_violation),
             replay: self.format_replay_command(&seed),
             shrink: can_shrink(record).then(|| self.format_shrink_command(&seed)),
             difference: String::from_utf8_lossy(&difference).into_owned(),
