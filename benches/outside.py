@@ -131,11 +131,12 @@ def run_outside(path: Path, hosts: Path, requests: list[Requests]) -> int:
         return sum(pool.map(feed, range(len(clients))))
     finally:
         # With SIGQUIT, neither server does more work, and PostgreSQL waits for its processes.
-        processes: list[subprocess.Popen[Any]] = [*clients, *servers]
-        for process in processes:
-            process.send_signal(signal.SIGQUIT)
-        for process in processes:
-            process.wait()
+        for server in servers:
+            server.send_signal(signal.SIGQUIT)
+            server.wait()
+        for client in clients:
+            client.kill()
+            client.wait()
 
 
 def compare(atropos: str, name: str, rate: int, seconds: int, folder: Path) -> None:

@@ -17,10 +17,10 @@ use rustix::process::Signal;
 use super::kernel::KernelLink;
 use super::lockstep::{Line, MAX_BYTES_PER_TURN, MAX_LINES_PER_TURN, Resource};
 use super::native::{Greeting, SpinWatch};
-use super::process_group::{End, Pipes, ProcessGroup};
+use super::process_group::{Pipes, ProcessGroup};
 use super::scratch::ScratchFolder;
 use super::usage::{MemoryShare, measure_processor_time};
-use super::{Guest, GuestFailure, Output, Turn, wire};
+use super::{End, Guest, GuestFailure, Output, Turn, wire};
 use crate::base::SimDuration;
 
 /// The time after which a waiting turn looks for an interrupt.
@@ -60,7 +60,7 @@ pub(super) struct ChildGuest {
     stderr: Inbound,
     unsent: Vec<u8>,
     turn_timeout: SimDuration,
-    exit_code: Option<i32>,
+    end: Option<End>,
     /// Otherwise a SIGKILL comes from outside the simulation.
     has_sent_kill: bool,
     memory: MemoryShare,
@@ -157,7 +157,7 @@ impl ChildGuest {
                 LaunchKind::Plain | LaunchKind::Forked => None,
             },
             turn_timeout,
-            exit_code: None,
+            end: None,
             has_sent_kill: false,
             memory: MemoryShare::default(),
             next_measurement: Instant::now() + MEASUREMENT_INTERVAL,
@@ -288,9 +288,9 @@ impl ChildGuest {
 
     fn wait_for_end(&mut self, deadline: &Deadline) -> GuestFailure {
         loop {
-            match self.process.find_end() {
+            self.end = self.process.find_end();
+            match self.end {
                 Some(End::Exit(code)) => {
-                    self.exit_code = Some(code);
                     return GuestFailure::Ended(format!("exited with the code {code}"));
                 }
                 Some(End::Signal(signal)) => return self.describe_signal(signal),
@@ -380,7 +380,7 @@ impl Guest for ChildGuest {
             let precedents = &mut link.kernel.borrow_mut().precedents;
             match result {
                 Ok(_) => greeting.end_turn(precedents),
-                Err(failure) => result = Err(greeting.explain(failure, self.exit_code, precedents)),
+                Err(failure) => result = Err(greeting.explain(failure, self.end, precedents)),
             }
         }
 
@@ -397,8 +397,8 @@ impl Guest for ChildGuest {
         result
     }
 
-    fn exit_code(&self) -> Option<i32> {
-        self.exit_code
+    fn find_end(&self) -> Option<End> {
+        self.end
     }
 
     /// The next program on the host must find the locks of all these processes free.

@@ -28,7 +28,8 @@ use rustix::net::{
 };
 use rustix::process::Pid;
 
-use super::process_group::{End, Leader};
+use super::End;
+use super::process_group::Leader;
 use super::repetition::is_repetition;
 
 /// Enough for both runs of two programs with eight hash seeds. A server takes about 15 MB.

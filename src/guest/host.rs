@@ -8,13 +8,14 @@ use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use super::host_files::{copy_files, empty_shared_memory, read_log_files, write_system_files};
+use super::host_files::{copy_files, empty_folders_in_memory, read_log_files, write_system_files};
 use super::kernel::{
     DeadPort, Devices, Disk, DiskEvent, DiskRules, Kernel, KernelLink, ProgramIndex, Segment,
     SocketEvent, Sockets, SyncOutcome, find_ip_address,
 };
+use super::lockstep::SIGTERM;
 use super::servers::{CommandLine, HostSettings};
-use super::{Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig, Turn};
+use super::{End, Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig, Turn};
 use crate::base::{Address, Draw, NodeId, Probability, SimDuration, SimTime};
 
 pub(crate) struct Host {
@@ -56,8 +57,8 @@ pub(crate) struct HostTime {
 pub(crate) enum HostEvent {
     Send(Segment),
     Output(ProgramIndex, Output),
-    /// With the exit code, if the program has one.
-    Ended(ProgramIndex, GuestFailure, Option<i32>),
+    /// Without an `End`, the simulator has stopped the program.
+    Ended(ProgramIndex, GuestFailure, Option<End>),
     Disk(DiskEvent),
     /// With the address and the port.
     Listens(String),
@@ -121,7 +122,7 @@ impl Host {
 
         self.access(|devices| devices.sockets.reboot());
         self.kernel.borrow_mut().forget_segments();
-        empty_shared_memory(&mut self.kernel.borrow_mut())
+        empty_folders_in_memory(&mut self.kernel.borrow_mut())
     }
 
     pub(crate) fn set_time(&mut self, time: HostTime, is_disk_full: bool) {
@@ -191,8 +192,6 @@ impl Host {
     }
 
     pub(crate) fn terminate_all(&mut self) {
-        const SIGTERM: i32 = 15;
-
         for program in self.programs.iter_mut().flatten() {
             program.inputs.push_back(Waiting::Signal(SIGTERM));
         }
@@ -362,7 +361,7 @@ impl Host {
 
         let mut output = Vec::new();
         let result = program.guest.take_turn(&turn, &mut output);
-        let exit_code = program.guest.exit_code();
+        let end = program.guest.find_end();
         program.deadline = result.clone().unwrap_or_default().map(SimTime::from_ns);
 
         self.events.extend(
@@ -375,8 +374,7 @@ impl Host {
 
         if let Err(failure) = result {
             self.kill(index);
-            self.events
-                .push(HostEvent::Ended(index, failure, exit_code));
+            self.events.push(HostEvent::Ended(index, failure, end));
         }
     }
 

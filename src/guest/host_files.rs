@@ -61,13 +61,16 @@ pub(super) fn write_system_files(
     Ok(())
 }
 
-/// `/dev/shm` lasts as long as the kernel.
-pub(super) fn empty_shared_memory(kernel: &mut Kernel) -> io::Result<()> {
-    let folder = kernel.real_folder().join(SYSTEM_FOLDER).join("dev/shm");
-    remove_folder(&folder)?;
-    fs::create_dir_all(&folder)?;
+/// `/dev/shm` and the host's own part of `/tmp` last as long as the kernel.
+pub(super) fn empty_folders_in_memory(kernel: &mut Kernel) -> io::Result<()> {
+    for name in ["dev/shm", "tmp"] {
+        let folder = kernel.real_folder().join(SYSTEM_FOLDER).join(name);
+        remove_folder(&folder)?;
+        fs::create_dir_all(&folder)?;
 
-    kernel.folder.adopt(&folder, MEMORY_DEVICE).map(drop)
+        kernel.folder.adopt(&folder, MEMORY_DEVICE)?;
+    }
+    Ok(())
 }
 
 /// Each of `files` has its name and its real path. The text has a heading for each, as that of `tail`.

@@ -14,6 +14,8 @@ pub(crate) const START_OF_RUN_NS: u64 = 1_767_225_600 * 1_000_000_000;
 /// Even a program that always asks for a past deadline lets the time advance.
 pub(crate) const MIN_SLEEP: SimDuration = SimDuration::from_us(1);
 
+pub(super) const SIGTERM: i32 = 15;
+
 /// A turn with more lines is a flood.
 pub(crate) const MAX_LINES_PER_TURN: usize = 200_000;
 /// A turn with more output is a flood.
@@ -31,14 +33,35 @@ pub(crate) trait Guest {
         output: &mut Vec<Output>,
     ) -> Result<Option<u64>, GuestFailure>;
 
-    /// Returns the code with which a process has exited.
-    fn exit_code(&self) -> Option<i32> {
+    /// Returns how the process has ended, if it has.
+    fn find_end(&self) -> Option<End> {
         None
     }
 
     /// Ends the program as dropping does, and fails if one of its processes is left.
     fn kill(&mut self) -> Result<(), GuestFailure> {
         Ok(())
+    }
+}
+
+/// The way in which a process has ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum End {
+    Exit(i32),
+    Signal(i32),
+}
+
+impl End {
+    pub(super) fn find_exit_code(self) -> Option<i32> {
+        match self {
+            End::Exit(code) => Some(code),
+            End::Signal(_) => None,
+        }
+    }
+
+    /// Shells and the JVM report a signal as 128 plus its number.
+    pub(crate) fn is_usual_after_sigterm(self) -> bool {
+        [End::Exit(0), End::Signal(SIGTERM), End::Exit(128 + SIGTERM)].contains(&self)
     }
 }
 

@@ -54,7 +54,9 @@ pub(crate) use host::{Host, HostEvent, HostTime};
 pub(crate) use inspection::Inspection;
 pub(crate) use kernel::{DiskEvent, Segment, SyncOutcome, find_host, find_ip_address};
 pub(crate) use language::RunnerKind;
-pub(crate) use lockstep::{Guest, GuestFailure, Input, MIN_SLEEP, Output, START_OF_RUN_NS, Turn};
+pub(crate) use lockstep::{
+    End, Guest, GuestFailure, Input, MIN_SLEEP, Output, START_OF_RUN_NS, Turn,
+};
 pub(crate) use log::NodeLog;
 pub(crate) use program::{Program, check_environment};
 pub(crate) use repetition::repeat_with_other_processes;

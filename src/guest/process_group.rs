@@ -12,6 +12,8 @@ use rustix::process::{
     setrlimit, waitid,
 };
 
+use super::End;
+
 /// Dropping the group kills its processes.
 pub(super) struct ProcessGroup {
     leader: Box<dyn Leader>,
@@ -28,12 +30,6 @@ pub(super) trait Leader {
     fn find_end(&self) -> Option<End>;
 
     fn reap(&mut self);
-}
-
-#[derive(Clone, Copy)]
-pub(super) enum End {
-    Exit(i32),
-    Signal(i32),
 }
 
 /// The simulator's ends of the streams of a child. They never block.

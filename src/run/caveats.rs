@@ -39,6 +39,7 @@ pub(super) enum CaveatKind {
     Detour,
     MappedFile,
     RestartedProcess,
+    FailedShutdown,
     MissingFlush,
     FaultCutShort,
 }

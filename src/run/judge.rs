@@ -12,6 +12,7 @@ use super::execution::Execution;
 use super::extra_time::ExtraTime;
 use super::fault_occurrences::FaultOccurrence;
 use super::final_restart::check_durable_state;
+use super::hang::LastFaults;
 use super::health::{self, CalmPhase};
 use super::invariants::check_invariants;
 use super::liveness::has_scheduled_faults;
@@ -84,6 +85,8 @@ pub(super) fn judge_run(
     let detour = judge.execution.world().find_longest_detour();
     outcome.private_mut().caveats = Caveats::find(scenario, &outcome, detour, is_complete);
 
+    let program = program.map(|report| (report, judge.find_last_faults(outcome.ended)));
+
     // The extra time changes the world and the monitor, so `outcome` must have all figures by now.
     if recovery.needs_extra_time && setup.allows_extra_time && judge.ending == RunEnd::Duration {
         judge.check_liveness_in_extra_time(&mut outcome);
@@ -93,8 +96,9 @@ pub(super) fn judge_run(
     judge.check_health(&mut outcome);
     judge.excuse_overload(&mut outcome);
 
-    if let Some(program) = program {
-        program.judge(scenario, is_complete, judge.log.watcher, &mut outcome);
+    if let Some((program, last_faults)) = program {
+        let watcher = judge.log.watcher;
+        program.judge(scenario, is_complete, last_faults, watcher, &mut outcome);
     }
 
     decide_verdict(&mut outcome);
@@ -150,6 +154,18 @@ struct Judge<'a, 'w> {
 impl Judge<'_, '_> {
     fn is_complete(&self) -> bool {
         !matches!(self.ending, RunEnd::Limit(_) | RunEnd::Violation)
+    }
+
+    fn find_last_faults(&self, ended: SimTime) -> LastFaults {
+        let world = self.execution.world().view();
+
+        match self.log.liveness.find_end_of_faults() {
+            Some(end) if end <= ended && world.check_availability_of_all_nodes().is_ok() => {
+                LastFaults::EndedAt(end)
+            }
+            Some(_) => LastFaults::Lasting,
+            None => LastFaults::Recurring,
+        }
     }
 
     /// Adds the lost writes and the outages to `outcome`, and prepares its history for the checks.

@@ -435,6 +435,11 @@ impl LivenessChecker {
         (end.since(from) >= self.bound).then(|| from + (end.since(from) - self.bound))
     }
 
+    /// `None` if faults may go on to the end of the run.
+    pub(super) fn find_end_of_faults(&self) -> Option<SimTime> {
+        self.faults_end.as_ref().ok().copied()
+    }
+
     pub(super) fn explain_incomplete_convergence(&self, end: SimTime) -> Option<String> {
         match &self.faults_end {
             Err(why) => Some(why.clone()),

@@ -27,6 +27,7 @@ mod fault_ends;
 pub(crate) mod fault_model_tests;
 mod fault_occurrences;
 mod final_restart;
+mod hang;
 mod health;
 mod in_transit;
 mod invariants;

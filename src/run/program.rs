@@ -2,11 +2,12 @@
 
 use super::caveats::CaveatKind;
 use super::consistency::{expect_valid_history, find_search_steps, search_within_limits};
+use super::hang::{LastFaults, explain_hang};
 use super::{Cause, CheckResult, LIMITS, LossAccount, Outcome, Watcher};
 use crate::base::keys::CheckSpec;
 use crate::base::{ClientId, NodeId, Probability, SimDuration, SimTime, pluralize};
 use crate::check::workloads::{
-    STABLE_LATENCY_QUANTILES, WorkloadAnomaly, WorkloadChecker, WorkloadReport, WorkloadViolation,
+    STABLE_LATENCY_QUANTILES, WorkloadChecker, WorkloadReport, WorkloadViolation,
 };
 use crate::check::{CheckReport, FirstViolation, HistoryModel, ReachedLimit, Verdict};
 use crate::guest::NodeLog;
@@ -24,7 +25,7 @@ const WORKLOAD: CheckSpec = CheckSpec {
 const REQUESTS: CheckSpec = CheckSpec {
     name: "requests",
     doc: "Each type of request gets a correct response at least once, and each response has a \
-          result that can be checked. No real server refuses its clients until the end.",
+          result that can be checked. No real server refuses its clients or hangs until the end.",
 };
 const AVAILABILITY: CheckSpec = CheckSpec {
     name: "availability",
@@ -165,6 +166,7 @@ impl ProgramReport {
         mut self,
         scenario: &Scenario,
         is_complete: bool,
+        last_faults: LastFaults,
         watcher: &mut dyn Watcher,
         outcome: &mut Outcome,
     ) {
@@ -195,7 +197,8 @@ impl ProgramReport {
         if let Some(report) = self.report_garbage(outcome) {
             reports.push((REQUESTS, report));
         } else if is_complete {
-            reports.push((REQUESTS, self.check_requests(scenario)));
+            let hang = explain_hang(&outcome.outage_periods, last_faults, scenario.duration);
+            reports.push((REQUESTS, self.check_requests(scenario, hang)));
         }
 
         if let HistoryModel::Workload(checker) = config.workload.model() {
@@ -256,16 +259,13 @@ impl ProgramReport {
         }
     }
 
-    /// Each lost element without an acknowledgement was read at least once.
     fn count_losses(&self) -> Option<LossAccount> {
         let report = self.workload.as_ref()?;
-        let lost = report.lost_acknowledged()?;
-        let stale = report.on_other_nodes;
 
         Some(LossAccount {
             acknowledged: report.count("acknowledged")?,
-            lost: lost - stale.acknowledged,
-            dirty_reads: report.count("lost").unwrap_or(0).saturating_sub(lost) - stale.only_read,
+            lost: report.lost_acknowledged()? - report.set_losses.on_other_nodes,
+            dirty_reads: report.set_losses.dirty_reads,
             is_exact: false,
         })
     }
@@ -282,12 +282,13 @@ impl ProgramReport {
             return warnings;
         };
 
-        warnings.extend(
-            servers
-                .mapped_file
-                .clone()
-                .map(|text| (CaveatKind::MappedFile, text)),
-        );
+        for (kind, text) in [
+            (CaveatKind::MappedFile, &servers.mapped_file),
+            (CaveatKind::FailedShutdown, &servers.failed_shutdown),
+        ] {
+            warnings.extend(text.clone().map(|text| (kind, text)));
+        }
+
         if servers.process_restarts > 0 {
             let count = pluralize(servers.process_restarts, "time", "times");
             let text = format!(
@@ -421,7 +422,7 @@ impl ProgramReport {
         })
     }
 
-    fn check_requests(&self, scenario: &Scenario) -> CheckReport {
+    fn check_requests(&self, scenario: &Scenario, hang: Option<String>) -> CheckReport {
         if let Some(report) = self.report_dead_server() {
             return report;
         }
@@ -432,7 +433,10 @@ impl ProgramReport {
         let requests = self.clients.requests.iter();
         let failed = requests.filter(|(_, counts)| counts.ok + counts.conflicts == 0);
         let Some((request, counts)) = failed.max_by_key(|(_, counts)| counts.total()) else {
-            return self.check_omissions();
+            // Maelstrom accepts a node that stops answering. With `within`, `liveness` decides.
+            let judges_hang = self.servers.is_some() && scenario.liveness.within.is_none();
+            let hang = hang.filter(|_| judges_hang);
+            return hang.map_or_else(|| self.check_omissions(), CheckReport::unknown);
         };
 
         let cause = match (&counts.example, self.clients.responses_without_id) {
@@ -488,12 +492,9 @@ impl ProgramReport {
             None
         };
 
-        // The nodes might still have converged, and an echo might still have come.
+        // The nodes might still have converged.
         if no_recovery.is_some() {
-            let is_open = |kind| !self.is_complete && kind == WorkloadAnomaly::MissingEcho.name();
-            report
-                .violations
-                .retain(|one| !one.is_eventual && !is_open(one.kind));
+            report.violations.retain(|one| !one.is_eventual);
             report.counts.clear();
             report.stable_latencies.clear();
         }

@@ -10,9 +10,8 @@ use crate::monitor::ObservationMeaning;
 
 /// The kind of a segment that carries bytes of a program.
 const DATA: &str = "data";
-/// A failover of Redis takes about 20.
-const MAX_LOG_LINES: usize = 24;
-const MAX_LOSSES: usize = 6;
+/// A failover of Redis logs about 20, and a power cut of a store on LevelDB damages as many files.
+const MAX_LINES: usize = 24;
 
 impl Recording {
     /// Returns the last data that the client of `operation` has received while it was open.
@@ -91,7 +90,7 @@ impl Explanation<'_> {
             let steps = damage.iter().map(|damage| damage.origin.released_in);
             self.steps.extend(steps);
         } else {
-            self.list_observations("Damage to files:", &damage, MAX_LOSSES);
+            self.list_observations("Damage to files:", &damage);
         }
 
         if let Some((_, answer)) = first.and_then(|operation| recording.find_answer(operation)) {
@@ -149,16 +148,16 @@ impl Explanation<'_> {
             format_time(since),
             recording.label_lane(host)
         );
-        self.list_observations(&heading, &lines, MAX_LOG_LINES);
+        self.list_observations(&heading, &lines);
     }
 
-    fn list_observations(&mut self, heading: &str, observations: &[&Observation], max: usize) {
+    fn list_observations(&mut self, heading: &str, observations: &[&Observation]) {
         let recording = self.recording;
         if !observations.is_empty() {
             self.add(0, heading.to_owned(), None);
         }
 
-        for observation in observations.iter().take(max) {
+        for observation in observations.iter().take(MAX_LINES) {
             let text = format!(
                 "{} at {}: {}",
                 recording.label_lane(recording.find_observer(observation)),
@@ -168,7 +167,7 @@ impl Explanation<'_> {
             self.add(1, text, Some(Subject::Step(observation.origin.released_in)));
         }
 
-        if let Some(rest @ 1..) = observations.len().checked_sub(max) {
+        if let Some(rest @ 1..) = observations.len().checked_sub(MAX_LINES) {
             let rest = pluralize(rest as u64, "more line is", "more lines are");
             self.add(1, format!("{rest} in the logs."), None);
         }

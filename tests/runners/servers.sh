@@ -150,6 +150,11 @@ test_postgresql() {
 
     isolate "READ COMMITTED" '"read-committed", "snapshot-isolation"'
     expect all "READ COMMITTED is read committed" '"name":"read-committed","verdict":"valid"'
+
+    # A run names only its first anomaly.
+    for history in results/replica/*/history.jsonl; do
+        "$atropos" check --model list-append --level snapshot-isolation --json "$history" || true
+    done >runs
     expect some "READ COMMITTED shows read skew" 'G-single-item'
 }
 

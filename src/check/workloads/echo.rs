@@ -1,4 +1,6 @@
 //! Checks that each `echo` returns its payload. A failure or a timeout is a violation too.
+//!
+//! An echo that is open at the end of the history proves nothing.
 
 use super::findings::Findings;
 use super::{WorkloadAnomaly, WorkloadReport, find_last_event};
@@ -8,7 +10,7 @@ pub(super) fn check(operations: &[HistoryOperation]) -> WorkloadReport {
     let mut findings = Findings::default();
     let mut echoed = 0;
 
-    for operation in operations {
+    for operation in operations.iter().filter(|one| one.returned.is_some()) {
         let payload = &operation.input;
         let events = [operation.invoked, find_last_event(operation)];
 
@@ -31,7 +33,7 @@ pub(super) fn check(operations: &[HistoryOperation]) -> WorkloadReport {
         }
     }
 
-    let missing_evidence = (echoed == 0).then_some("the history has no operations");
+    let missing_evidence = (echoed == 0).then_some("no echo has completed");
     findings.into_report(vec![("echoed", echoed)], missing_evidence)
 }
 

@@ -86,15 +86,17 @@ pub struct WorkloadReport {
     /// The number of operations in the history, by outcome.
     pub operations: OutcomeCounts,
     pub(crate) reached_limit: Option<ReachedLimit>,
-    pub(crate) on_other_nodes: SurvivingElements,
+    pub(crate) set_losses: SetLosses,
 }
 
-/// The elements of a set that one final read lacks, and another one has. They violate the workload,
-/// but the cluster still has them.
+/// A lost element of a set that one final read has violates the workload, but the cluster still has it.
+/// Any other lost element is *gone*.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct SurvivingElements {
-    pub(crate) acknowledged: u64,
-    pub(crate) only_read: u64,
+pub(crate) struct SetLosses {
+    /// The acknowledged elements that are lost, but not gone.
+    pub(crate) on_other_nodes: u64,
+    /// The reads that have returned an element that is gone.
+    pub(crate) dirty_reads: u64,
 }
 
 impl WorkloadReport {

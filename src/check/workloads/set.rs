@@ -14,12 +14,12 @@
 //! the very last read goes to this node. The time is linear in the total size of all reads, if the
 //! final reads are few.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::findings::Findings;
 use super::{
-    ACKNOWLEDGED, FINAL_READ, LOST_ACKNOWLEDGED, SurvivingElements, WorkloadAnomaly,
-    WorkloadReport, find_last_event, find_ok_event, parse_list,
+    ACKNOWLEDGED, FINAL_READ, LOST_ACKNOWLEDGED, SetLosses, WorkloadAnomaly, WorkloadReport,
+    find_last_event, find_ok_event, parse_list,
 };
 use crate::base::{HashTable, SimDuration};
 use crate::history::{Completion, History, HistoryError, HistoryOperation, Value};
@@ -89,7 +89,7 @@ pub(super) fn check(
     }
 
     elements.scan_reads(&reads);
-    Ok(create_report(history, &elements))
+    Ok(create_report(history, &elements, &reads))
 }
 
 fn parse_read<'h>(
@@ -253,7 +253,7 @@ impl<'h> Element<'h> {
     }
 }
 
-fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
+fn create_report(history: &History, elements: &Elements, reads: &[Read]) -> WorkloadReport {
     let mut findings = Findings::default();
     find_illegal_elements(elements, &mut findings);
 
@@ -261,7 +261,8 @@ fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
     let mut stable = 0;
     let mut never_read = 0;
     let mut lost_acknowledged = 0;
-    let mut on_other_nodes = SurvivingElements::default();
+    let mut on_other_nodes = 0;
+    let mut gone_after_read = BTreeSet::new();
 
     for element in &elements.list {
         match element.find_status() {
@@ -274,8 +275,9 @@ fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
                 lost_acknowledged += u64::from(is_acknowledged);
 
                 if element.is_in_final_read {
-                    on_other_nodes.acknowledged += u64::from(is_acknowledged);
-                    on_other_nodes.only_read += u64::from(!is_acknowledged);
+                    on_other_nodes += u64::from(is_acknowledged);
+                } else if element.first_seen.is_some() {
+                    gone_after_read.insert(element.value);
                 }
 
                 let events = [known, read.returned];
@@ -310,9 +312,22 @@ fn create_report(history: &History, elements: &Elements) -> WorkloadReport {
     let missing_evidence = (stable == 0).then_some("no element became stable");
     WorkloadReport {
         stable_latencies: latencies,
-        on_other_nodes,
+        set_losses: SetLosses {
+            on_other_nodes,
+            dirty_reads: count_reads_with(&gone_after_read, reads),
+        },
         ..findings.into_report(counts, missing_evidence)
     }
+}
+
+fn count_reads_with(elements: &BTreeSet<&Value>, reads: &[Read]) -> u64 {
+    // Most histories need no second pass.
+    if elements.is_empty() {
+        return 0;
+    }
+
+    let has_one = |read: &&Read| read.values.iter().any(|value| elements.contains(value));
+    reads.iter().filter(has_one).count() as u64
 }
 
 /// Finds the elements that no read may return.

@@ -192,6 +192,10 @@ impl Connection {
         now: SimTime,
         segments: &mut Vec<Segment>,
     ) -> Result<(), Errno> {
+        if self.phase == Phase::Closed {
+            return Ok(());
+        }
+
         let has_timed_out = self.resend_at.take_if(|at| *at <= now).is_some();
         if has_timed_out && self.gives_up(options, now) {
             return Err(Errno::TIMEDOUT);

@@ -80,6 +80,8 @@ pub(super) struct Kernel {
     with_woken_sockets: BTreeSet<Caller>,
     /// The uninformed programs for which another one may have changed something real.
     with_foreign_changes: BTreeSet<ProgramIndex>,
+    /// The programs that another host has reached since the last report.
+    serving: BTreeSet<ProgramIndex>,
     /// The process of each program that takes its turns, unless that is the first one.
     takers: BTreeMap<ProgramIndex, Slot>,
     shared_memory: SharedMemory,
@@ -175,6 +177,7 @@ impl Kernel {
             uninformed: BTreeSet::new(),
             with_woken_sockets: BTreeSet::new(),
             with_foreign_changes: BTreeSet::new(),
+            serving: BTreeSet::new(),
             takers: BTreeMap::new(),
             next_stop: None,
             max_memory_bytes: wire::MEMORY_BYTES,
@@ -214,15 +217,8 @@ impl Kernel {
 
     /// Returns the programs that another host has reached since the last call.
     pub(super) fn take_serving_programs(&mut self) -> BTreeSet<ProgramIndex> {
-        let sockets = self
-            .devices
-            .iter_mut()
-            .flat_map(|devices| devices.sockets.serving.drain(..));
-        let sockets = Vec::from_iter(sockets);
-
-        let holders = self.holders.iter();
-        let serving = holders.filter(|(_, held)| sockets.iter().any(|one| held.contains_key(one)));
-        serving.map(|((program, _), _)| *program).collect()
+        self.collect_serving_programs();
+        std::mem::take(&mut self.serving)
     }
 
     /// Releases the sockets and the mappings of all processes of `program`.
@@ -277,6 +273,19 @@ impl Kernel {
             let holders = holders.filter(|(_, sockets)| sockets.contains_key(&socket));
             self.with_woken_sockets
                 .extend(holders.map(|(process, _)| *process));
+        }
+    }
+
+    fn collect_serving_programs(&mut self) {
+        let Some(devices) = &mut self.devices else {
+            return;
+        };
+
+        for socket in devices.sockets.serving.drain(..) {
+            let holders = self.holders.iter();
+            let holders = holders.filter(|(_, sockets)| sockets.contains_key(&socket));
+            self.serving
+                .extend(holders.map(|((program, _), _)| *program));
         }
     }
 
@@ -477,6 +486,9 @@ impl Kernel {
     }
 
     fn keep_sockets(&mut self, process: Caller, kept: &[SocketId]) {
+        // A server can accept, answer and close within one turn.
+        self.collect_serving_programs();
+
         let Some(held) = self.holders.get_mut(&process) else {
             return;
         };

@@ -227,6 +227,14 @@ impl fmt::Debug for Segment {
             _ => return Ok(()),
         };
 
+        let mut bytes = &bytes[..];
+        if bytes.len() > MAX_SHOWN_BYTES / 2
+            && let Some((first_line, body)) = split_http_message(bytes)
+        {
+            write!(f, " \"{}\", headers,", first_line.escape_ascii())?;
+            bytes = body;
+        }
+
         let shown = &bytes[..bytes.len().min(MAX_SHOWN_BYTES)];
         write!(f, " \"{}\"", shown.escape_ascii())?;
         if shown.len() < bytes.len() {
@@ -236,5 +244,50 @@ impl fmt::Debug for Segment {
             f.write_str(" fin")?;
         }
         Ok(())
+    }
+}
+
+/// Returns the first line and the body of a message of HTTP/1. Its headers would fill a quotation.
+fn split_http_message(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    const END_OF_HEADERS: &[u8] = b"\r\n\r\n";
+
+    let find = |text: &[u8]| bytes.windows(text.len()).position(|one| one == text);
+
+    let first_line = &bytes[..find(b"\r\n").filter(|end| *end <= MAX_SHOWN_BYTES)?];
+    let mut words = first_line.split(|byte| *byte == b' ');
+    if !words.any(|word| word.starts_with(b"HTTP/1.")) {
+        return None;
+    }
+
+    let body = &bytes[find(END_OF_HEADERS)? + END_OF_HEADERS.len()..];
+    Some((first_line, body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn describe(text: &str) -> String {
+        let address = SocketAddress { host: 0, port: 1 };
+        let segment = Segment {
+            from: address,
+            to: address,
+            connection: 0,
+            body: Body::Datagram(text.as_bytes().into()),
+        };
+        format!("{segment:?}").replace("datagram 1>1 ", "")
+    }
+
+    #[test]
+    fn trace_shows_the_body_of_http_instead_of_its_headers() {
+        let headers = "Accept: text/plain\r\n".repeat(20);
+
+        for first_line in ["PUT /x HTTP/1.1", "HTTP/1.0 200 OK"] {
+            let text = describe(&format!("{first_line}\r\n{headers}\r\n42"));
+            assert_eq!(text, format!("\"{first_line}\", headers, \"42\""));
+        }
+
+        let other = describe(&format!("SET\r\n{headers}\r\n42"));
+        assert!(other.ends_with(" and 169 more bytes"), "{other}");
     }
 }

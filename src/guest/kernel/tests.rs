@@ -402,3 +402,20 @@ fn closed_port_refuses_a_datagram_once() {
     let results = [pair.receive(0, 1), pair.receive(0, 1)];
     assert_eq!(results, [Err(Errno::CONNREFUSED), Err(Errno::AGAIN)]);
 }
+
+#[test]
+fn reset_is_not_followed_by_a_timeout() {
+    let mut pair = Pair::new(100);
+    pair.accept();
+    pair.set_option(0, options::USER_TIMEOUT, 100);
+
+    // The peer closes with unread bytes, which it has not acknowledged.
+    pair.call(0, SocketRequest::Send { bytes: vec![1] })
+        .unwrap();
+    pair.step(SimDuration::from_ms(1), &mut |_| 1);
+    pair.hosts[1].close(pair.sockets[1], pair.now);
+
+    pair.step(SimDuration::from_secs(1), &mut |_| 1);
+    pair.step(SimDuration::from_secs(1), &mut |_| 1);
+    assert_eq!(pair.receive(0, 1), Err(Errno::CONNRESET));
+}

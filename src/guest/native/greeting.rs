@@ -15,7 +15,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::super::{GuestFailure, Output};
+use super::super::{End, GuestFailure, Output};
 use super::command::Invocation;
 use super::executable::inspect_other_program;
 
@@ -92,12 +92,11 @@ impl Greeting {
         precedents.extend(survived.filter(|_| self.is_on_host));
     }
 
-    /// `exit_code` is that of a process that has ended. What the host has survived before, in
-    /// `precedents`, excuses no failure.
+    /// What the host has survived before, in `precedents`, excuses no failure.
     pub(in crate::guest) fn explain(
         &self,
         failure: GuestFailure,
-        exit_code: Option<i32>,
+        end: Option<End>,
         precedents: &BTreeSet<String>,
     ) -> GuestFailure {
         // On a busy machine, even the greeting can come too late.
@@ -108,6 +107,7 @@ impl Greeting {
             return refusal;
         }
 
+        let exit_code = end.and_then(End::find_exit_code);
         let lacks_command = exit_code.is_some_and(|code| CODES_OF_MISSING_COMMAND.contains(&code));
         let is_new = |attempt: &&String| !precedents.contains(*attempt);
         let is_first_start = self.command.iter().any(|command| is_new(&command));

@@ -47,7 +47,7 @@ pub(crate) const OWN_FOLDER: &str = "/atropos";
 pub(crate) const PROGRAM_FOLDER: &str = "/atropos/program/_/_/_/_/_/_";
 pub(crate) const WORKING_FOLDER: &str = "/atropos/here/_/_/_/_/_/_";
 
-/// The folder within the real own folder that has `/proc`, `/sys` and `/dev/shm`.
+/// The folder within the real own folder that has `/proc`, `/sys`, `/dev/shm` and `/tmp`.
 pub(crate) const SYSTEM_FOLDER: &str = "system";
 /// The folder within that one that has a file for each segment of shared memory.
 pub(crate) const SEGMENT_FOLDER: &str = "segments";

@@ -14,7 +14,7 @@ use super::templates::{HostPlan, ProcessPlan};
 use crate::base::keys::Moment;
 use crate::base::{Address, ClientId, Damaged, Draw, NodeId, SimDuration, SimTime};
 use crate::guest::{
-    DiskEvent, GuestFailure, Host, HostEvent, HostTime, Output, START_OF_RUN_NS, Segment,
+    DiskEvent, End, GuestFailure, Host, HostEvent, HostTime, Output, START_OF_RUN_NS, Segment,
     ServerConfig, SyncOutcome,
 };
 use crate::process::{
@@ -359,9 +359,13 @@ impl ServerNode {
                 self.handle_detachment(index, machine, ctx);
             }
             HostEvent::Output(..) => {}
-            HostEvent::Ended(index, failure, code) => {
+            HostEvent::Ended(index, failure, end) => {
+                if self.is_stopping && end.is_some_and(|end| !end.is_usual_after_sigterm()) {
+                    self.report_failed_shutdown(index, &failure);
+                }
+
                 let is_script = !self.find_conduct(index, machine).is_server;
-                self.handle_end(index, failure, is_script && code == Some(0), ctx);
+                self.handle_end(index, failure, is_script && end == Some(End::Exit(0)), ctx);
             }
             HostEvent::Serves(index) => self.find_conduct(index, machine).is_server = true,
             HostEvent::Listens(address) => {
@@ -440,6 +444,15 @@ impl ServerNode {
         }
         let failure = GuestFailure::Ended("exited with the code 0".to_owned());
         self.handle_end(index, failure, false, ctx);
+    }
+
+    /// Some correct servers answer SIGTERM with an error code, so this is only a warning.
+    fn report_failed_shutdown(&self, index: usize, failure: &GuestFailure) {
+        let (node, name) = (self.id, &self.plan.processes[index].name);
+        let text = format!("`{name}` {failure} during the shutdown of {node}: see {node}.log");
+
+        let warning = &mut self.deployment.account.borrow_mut().failed_shutdown;
+        warning.get_or_insert(text);
     }
 
     /// `has_done_its_job` is true for a script that has exited with the code 0.

@@ -119,6 +119,8 @@ pub(crate) struct ServerAccount {
     pub(crate) process_restarts: u64,
     /// The warning about the first file with a shared writable mapping.
     pub(crate) mapped_file: Option<String>,
+    /// The warning about the first process that has failed after SIGTERM.
+    pub(crate) failed_shutdown: Option<String>,
     /// The ends of the log files on each host that has any.
     pub(crate) log_files: Vec<(NodeId, String)>,
     pub(crate) dead_servers: Vec<DeadServer>,

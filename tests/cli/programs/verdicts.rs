@@ -91,6 +91,99 @@ fn server_whose_port_refuses_clients_to_the_end_is_not_valid() {
 }
 
 #[test]
+fn server_that_hangs_to_the_end_is_not_valid() {
+    let Some(folder) = open_cases() else { return };
+    let hangs = "import os, runpy, signal, sys, time
+sys.path.insert(0, os.path.dirname(sys.argv[1]))
+signal.signal(signal.SIGALRM, lambda *_: time.sleep(99))
+signal.alarm(1)
+runpy.run_path(sys.argv[1], run_name='__main__')";
+    write_scenario(&folder, &format!("exec python3 -c \"{hangs}\" $1"), "");
+    let run = |flags, code| {
+        let ended = folder.atropos(&format!("run test.toml --json --set duration=12s {flags}"));
+        parse_results(&ended.with(code))
+    };
+
+    let results = run("", 3);
+    let (_, detail) = find_check(&results, "requests");
+    assert!(detail.contains("although no fault is left"), "{detail}");
+
+    let results = run("--set liveness.within=5s", 1);
+    assert_eq!(find_check(&results, "liveness").0, "invalid");
+}
+
+#[test]
+fn connection_that_ends_at_once_makes_a_server() {
+    let Some(folder) = open_cases() else { return };
+    let script = "exec python3 -c \"import socket, time
+socket.create_server(('', 7000)).accept()[0].close()
+time.sleep(1)\"";
+    write_scenario(&folder, script, "");
+    folder.write(
+        "caller.py",
+        "import json, socket, time
+input()
+time.sleep(0.5)
+socket.create_connection(('n0', 7000))
+print(json.dumps({'type': 'init_ok'}), flush=True)
+time.sleep(99)",
+    );
+
+    let flags = "--set servers.client=caller.py --set servers.client_interpreter=python3";
+    let ended = folder.atropos(&format!("run test.toml {flags}")).with(1);
+    assert!(ended.unwrapped().contains("exited with the code 0"));
+}
+
+#[test]
+fn new_names_in_tmp_belong_to_the_host_until_it_crashes() {
+    let Some(folder) = open_cases() else { return };
+    let name = "/tmp/atropos-has-no-such-folder";
+    let script = format!(
+        "cat {name}/a || echo none; mkdir -p {name}; cd {name}; echo kept > a; sync; pwd -P
+        ls -d ../../usr; cd /atropos/data; exec $1"
+    );
+
+    for (fault, expected) in [("crash", [2, 0]), ("kill", [1, 1])] {
+        write_scenario(&folder, &script, &CRASH.replace("crash", fault));
+        folder.atropos("run test.toml").with(0);
+
+        let log = folder.read("results/test/0x0/n0.log");
+        let count = |text: &str| log.matches(&format!("  {text}\n")).count();
+        assert_eq!([count("none"), count("kept")], expected, "{log}");
+        assert_eq!([count(name), count("../../usr")], [2, 2], "{log}");
+    }
+    assert!(!std::path::Path::new(name).exists());
+}
+
+#[test]
+fn failure_during_a_shutdown_gets_a_warning() {
+    let Some(folder) = open_cases() else { return };
+
+    for (handler, warning) in [
+        ("exit 2", Some("exited with the code 2")),
+        ("kill -SEGV $$", Some("was killed by the signal 11")),
+        ("exit 143", None),
+        ("trap - TERM; kill $$", None),
+    ] {
+        let script = format!("trap '{handler}' TERM; $1 & wait");
+        write_scenario(&folder, &script, &CRASH.replace("crash", "shutdown"));
+
+        let err = folder.atropos("run test.toml").with(0).err;
+        let text = format!("{} during the shutdown of n0", warning.unwrap_or_default());
+        assert_eq!(err.contains(&text), warning.is_some(), "{handler}: {err}");
+    }
+}
+
+#[test]
+fn sweep_quotes_a_log_line_by_line() {
+    let Some(folder) = open_cases() else { return };
+    write_scenario(&folder, "timeout 1 $1; echo panic; echo cause; exit 2", "");
+
+    let out = folder.atropos("sweep test.toml --seeds 0..1").with(1).out;
+    assert!(out.contains("\n    | panic\n    | cause\n"), "{out}");
+}
+
+#[test]
 fn failed_restart_quotes_the_damage() {
     let Some(folder) = open_cases() else { return };
     let script =

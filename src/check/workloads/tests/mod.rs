@@ -104,13 +104,22 @@ fn echo_rejects_wrong_and_missing_responses() {
         WorkloadModel::Echo,
         r#"0 echo "a" -> "b"; 0 echo "a" -> {"type":"echo_ok","echo":"b"};
            0 echo "a" -> {"echo":"a"};
-           0 echo "c" -> fail; 0 echo "d" -> info; 1 invoke echo "e""#,
+           0 echo "c" -> fail; 0 echo "d" -> info"#,
     );
     assert_eq!(
         list_violations(&report),
-        [("wrong-echo", 3), ("missing-echo", 3)]
+        [("wrong-echo", 3), ("missing-echo", 2)]
     );
     assert!(report.violations.iter().all(|one| !one.is_eventual));
+}
+
+#[test]
+fn open_echo_proves_nothing() {
+    let find_verdict = |history| check(WorkloadModel::Echo, history).verdict;
+
+    let after_success = find_verdict(r#"0 echo "a" -> "a"; 1 invoke echo "b""#);
+    assert_eq!(after_success, Verdict::Valid);
+    assert_eq!(find_verdict(r#"1 invoke echo "b""#), Verdict::Unknown);
 }
 
 #[test]

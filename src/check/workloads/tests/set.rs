@@ -34,6 +34,22 @@ fn each_final_read_must_have_all_known_elements() {
 }
 
 #[test]
+fn each_read_of_elements_that_are_gone_is_one_dirty_read() {
+    let adds = "0 add 1 -> 1; 0 add 2 -> info; 1 add 3 -> info; 2 add 4 -> 4";
+    let count = |reads| {
+        let finals = "2 final-read nil -> [4]; 3 final-read nil -> []";
+        let losses = check_set(&format!("{adds}; {reads}; {finals}")).set_losses;
+
+        assert_eq!(losses.on_other_nodes, 1);
+        losses.dirty_reads
+    };
+
+    assert_eq!(count("2 read nil -> [4]"), 0);
+    assert_eq!(count("2 read nil -> [2,3]"), 1);
+    assert_eq!(count("2 read nil -> [1]; 2 read nil -> [1,4]"), 2);
+}
+
+#[test]
 fn history_without_times_has_no_latencies() {
     let mut history = parse_history("0 add 1 -> 1; 0 add 2 -> 2; 0 read nil -> [1,2]");
     history.events[1].time = None;

@@ -2,7 +2,8 @@
 //!
 //! * A loop around `select`, a map or `runtime.Gosched` makes no call, and draws random numbers, so its
 //!   state never repeats. Hooks count these steps, which lets such a loop stop at the same place in each run.
-//! * The thread `sysmon` sleeps 20 µs at a time after any work, and each sleep would cost a turn.
+//! * The thread `sysmon` sleeps 20 µs at a time after any work, and then until the next timer. Each sleep
+//!   would cost a turn.
 
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -14,7 +15,7 @@ use crate::kernel::{
     PROT_READ, PROT_WRITE, Result,
 };
 use crate::model::clock::MILLISECOND;
-use crate::model::scheduler::{ThreadId, Wait};
+use crate::model::scheduler::{Slack, ThreadId, Wait};
 use crate::model::spin::StepMeter;
 use crate::model::stubs::{STUB_BYTES, assemble_jump, assemble_stub};
 use crate::pointer::Kept;
@@ -119,45 +120,35 @@ pub(crate) fn count_wake(process: &mut Process) {
     }
 }
 
-pub(crate) fn is_monitor_running(process: &mut Process) -> bool {
-    let running = Some(process.scheduler.running());
-    process.go.as_ref().is_some_and(|go| go.monitor == running)
-}
-
 /// Call this function when no thread can run. Returns the time by which `sysmon` may oversleep.
 ///
 /// `sysmon` takes processors from goroutines that are in a call or in a loop. That is urgent only if these
 /// may have all processors.
-pub(crate) fn prepare_wait(process: &mut Process) -> u64 {
-    let Some(go) = &mut process.go else {
-        return 0;
-    };
+pub(crate) fn prepare_wait(process: &mut Process) -> Option<Slack> {
+    let go = process.go.as_mut()?;
 
-    let is_network =
-        |descriptor| matches!(process.descriptors.find(descriptor), Some(Kind::Epoll(_)));
-    let mut holders = 0;
-    let mut is_busy = process.node.calls.is_sleeping(process.node.clock.now);
-
-    for wait in process.scheduler.list_waits() {
-        is_busy |= matches!(wait, Wait::Spin | Wait::Stall);
-        holders += match wait {
-            Wait::Futex { .. } | Wait::Nap => 0,
-            Wait::Descriptors(interests)
-                if interests.iter().all(|one| is_network(one.descriptor)) =>
-            {
-                0
-            }
-            _ => 1,
-        };
-    }
-
+    let mut waits = process.scheduler.list_waits();
+    let is_busy = process.node.calls.is_sleeping(process.node.clock.now)
+        || waits.any(|wait| matches!(wait, Wait::Spin | Wait::Stall));
     if !is_busy {
         go.meter = StepMeter::default();
         go.allow_steps();
     }
 
-    match holders < process.node.settings.cpus {
-        true => MAX_SLACK,
-        false => 0,
-    }
+    let is_network =
+        |descriptor| matches!(process.descriptors.find(descriptor), Some(Kind::Epoll(_)));
+    let may_hold_processor = |wait: &&Wait| match wait {
+        Wait::Futex { .. } => false,
+        Wait::Descriptors(interests) => !interests.iter().all(|one| is_network(one.descriptor)),
+        _ => true,
+    };
+
+    let thread = go.monitor?;
+    let waits = process.scheduler.list_waits_of_others(thread);
+    let holders = waits.filter(may_hold_processor).count();
+
+    (holders < process.node.settings.cpus as usize).then_some(Slack {
+        thread,
+        time: MAX_SLACK,
+    })
 }

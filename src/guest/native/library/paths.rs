@@ -6,11 +6,11 @@ use alloc::vec::Vec;
 use core::ffi::CStr;
 
 use crate::call::Call;
-use crate::kernel::{self, AT_FDCWD, Errno, O_PATH, Result};
+use crate::kernel::{self, AT_FDCWD, AT_SYMLINK_NOFOLLOW, Errno, O_PATH, Result};
 use crate::layouts::FileStatus;
 use crate::model::paths::{
-    Anchor, Route, find_route, join_paths, locate_system_file, remove_folder, resolve_anchor,
-    split_name,
+    Anchor, Route, find_entry_of_temporary, find_route, join_paths, locate_system_file,
+    remove_folder, resolve_anchor, split_name,
 };
 use crate::pointer::Buffer;
 use crate::state::{Process, with};
@@ -50,10 +50,10 @@ impl Place {
 
             match (given.first(), folder) {
                 (None, _) => Route::Direct,
-                (Some(b'/'), _) => find_route(b"/", given, is_on_host),
-                (_, AT_FDCWD) => find_route(&process.heritage.working_folder, given, is_on_host),
+                (Some(b'/'), _) => choose_route(b"/", given, is_on_host),
+                (_, AT_FDCWD) => choose_route(&process.heritage.working_folder, given, is_on_host),
                 _ => match process.name_folder(folder) {
-                    Some(name) => find_route(&name, given, is_on_host),
+                    Some(name) => choose_route(&name, given, is_on_host),
                     None => Route::Direct,
                 },
             }
@@ -136,13 +136,43 @@ impl Place {
     }
 }
 
+/// Servers have fixed names in `/tmp`, as for their sockets. But users keep programs there too, so a host
+/// has only those names for itself that the real folder lacks.
+pub(crate) fn is_in_own_temporary(plain: &[u8]) -> bool {
+    let find_status =
+        |entry| kernel::get_status_at(AT_FDCWD, &terminate(entry), AT_SYMLINK_NOFOLLOW);
+
+    find_entry_of_temporary(plain)
+        .is_some_and(|entry| matches!(find_status(entry), Err(Errno::NOENT)))
+}
+
+fn choose_route(folder: &[u8], path: &[u8], is_on_host: bool) -> Route {
+    let route = find_route(folder, path, is_on_host);
+    if !is_on_host || !matches!(route, Route::Direct | Route::Absolute(_)) {
+        return route;
+    }
+
+    let mut plain = join_paths(folder, path);
+    if path.ends_with(b"/") {
+        plain.push(b'/');
+    }
+
+    if is_in_own_temporary(&plain) {
+        Route::Anchored(Anchor::Own, locate_system_file(&plain))
+    } else if is_in_own_temporary(folder) {
+        Route::Absolute(plain)
+    } else {
+        route
+    }
+}
+
 /// Translates a path that the kernel keeps, or that the loader follows.
 pub(crate) fn translate(path: &[u8]) -> CString {
     let is_on_host = host::is_simulated();
 
     match path
         .starts_with(b"/")
-        .then(|| find_route(b"/", path, is_on_host))
+        .then(|| choose_route(b"/", path, is_on_host))
     {
         Some(Route::Anchored(anchor, rest)) => anchor.locate(&rest),
         _ => terminate(path),

@@ -14,7 +14,7 @@ use crate::model::clock::SECOND;
 use crate::model::listing;
 use crate::model::paths::remove_folder;
 use crate::model::random::hash_bytes;
-use crate::paths::{Place, terminate};
+use crate::paths::{Place, is_in_own_temporary, terminate};
 use crate::pointer::{Buffer, Pointer};
 use crate::state::{Process, with};
 use crate::system_files::{SystemFile, parse_number};
@@ -240,10 +240,8 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
     kernel::seek(folder, next, SEEK_SET)?;
 
     let (mut records, _) = selected.ok_or(Errno::INVAL)?;
-    if OWN_FOLDERS
-        .iter()
-        .any(|own| remove_folder(&name, own).is_some())
-    {
+    let is_within = |own: &[u8]| remove_folder(&name, own).is_some();
+    if OWN_FOLDERS.into_iter().any(is_within) || is_in_own_temporary(&name) {
         listing::set_inodes(&mut records, &|entry| find_inode(folder, entry));
     }
     buffer.write(&records)

@@ -7,7 +7,7 @@ use crate::model::scheduler::{Checkpoint, Wait, Wakeup};
 use crate::model::spin::Poll;
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
-use crate::{go, threads};
+use crate::threads;
 
 pub(crate) const ABSOLUTE_TIME: i32 = 1;
 /// The unit of `times`.
@@ -118,12 +118,8 @@ pub(crate) fn write_remaining_time(target: Pointer<'_, Time>, deadline: Option<u
 
 pub(crate) fn nanosleep(duration: Pointer<'_, Time>, remaining: Pointer<'_, Time>) -> Result {
     let deadline = read_timeout(duration, 1)?.ok_or(Errno::FAULT)?;
-    let wait = match with(go::is_monitor_running) {
-        true => Wait::Nap,
-        false => Wait::Sleep,
-    };
 
-    if threads::wait(wait, Some(deadline)) == Wakeup::Timeout {
+    if threads::wait(Wait::Sleep, Some(deadline)) == Wakeup::Timeout {
         return Ok(0);
     }
 

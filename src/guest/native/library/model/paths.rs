@@ -96,6 +96,17 @@ pub(crate) fn locate_system_file(path: &[u8]) -> Vec<u8> {
     [b"./", SYSTEM_FOLDER.as_bytes(), path].concat()
 }
 
+/// Returns `/tmp/a` for `/tmp/a/b`.
+pub(crate) fn find_entry_of_temporary(plain: &[u8]) -> Option<&[u8]> {
+    const FOLDER: &[u8] = b"/tmp/";
+
+    let name = plain
+        .strip_prefix(FOLDER)?
+        .split(|byte| *byte == b'/')
+        .next()?;
+    (!name.is_empty()).then(|| &plain[..FOLDER.len() + name.len()])
+}
+
 /// True if the kernel would lose its way: in a `_` of an anchor, whose real folder has another name, or
 /// above the real folder of the host.
 fn has_detour(folder: &[u8], path: &[u8], start: Mount) -> bool {

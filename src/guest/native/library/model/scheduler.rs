@@ -64,8 +64,13 @@ pub(crate) enum Wait {
     /// The thread polls in a loop, so any work of another thread can be what it waits for.
     Spin,
     Stall,
-    /// A sleep that may last until something else wakes the process.
-    Nap,
+}
+
+/// The thread may oversleep by this time, unless something else wakes the process.
+#[derive(Clone, Copy)]
+pub(crate) struct Slack {
+    pub(crate) thread: ThreadId,
+    pub(crate) time: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -355,10 +360,16 @@ impl Scheduler {
         self.waiting.iter().map(|waiter| &waiter.wait)
     }
 
-    /// A nap may last `slack` longer.
-    pub(crate) fn find_next_deadline(&self, slack: u64) -> Option<u64> {
-        let find_deadline = |waiter: &Waiter| match waiter.wait {
-            Wait::Nap => Some(waiter.deadline?.saturating_add(slack)),
+    pub(crate) fn list_waits_of_others(&self, thread: ThreadId) -> impl Iterator<Item = &Wait> {
+        let others = self.waiting.iter().filter(move |one| one.thread != thread);
+        others.map(|waiter| &waiter.wait)
+    }
+
+    pub(crate) fn find_next_deadline(&self, slack: Option<Slack>) -> Option<u64> {
+        let find_deadline = |waiter: &Waiter| match slack {
+            Some(Slack { thread, time }) if thread == waiter.thread => {
+                Some(waiter.deadline?.saturating_add(time))
+            }
             _ => waiter.deadline,
         };
         self.waiting.iter().filter_map(find_deadline).min()
@@ -460,14 +471,14 @@ mod tests {
     fn deadline_and_signal_end_only_their_waits() {
         let waits = [(Wait::Sleep, Some(20)), (FUTEX, Some(10)), (FUTEX, None)];
         let mut scheduler = create_waiters(0, &waits);
-        assert_eq!(scheduler.find_next_deadline(0), Some(10));
+        assert_eq!(scheduler.find_next_deadline(None), Some(10));
 
         scheduler.begin_turn(19);
         assert_eq!(run_all(&mut scheduler), [(2, Wakeup::Timeout)]);
 
         scheduler.interrupt(3);
         assert_eq!(run_all(&mut scheduler), [(3, Wakeup::Signal)]);
-        assert_eq!(scheduler.find_next_deadline(0), Some(20));
+        assert_eq!(scheduler.find_next_deadline(None), Some(20));
     }
 
     #[test]
@@ -477,7 +488,7 @@ mod tests {
 
         for (step, deadline) in [(5, 15), (-100, 30), (1_000, 0)] {
             scheduler.follow_wall_clock(step);
-            assert_eq!(scheduler.find_next_deadline(0), Some(deadline));
+            assert_eq!(scheduler.find_next_deadline(None), Some(deadline));
         }
     }
 
@@ -507,10 +518,10 @@ mod tests {
     }
 
     #[test]
-    fn only_a_nap_is_stretched_and_it_ends_with_any_later_turn() {
-        let mut scheduler = create_waiters(0, &[(Wait::Nap, Some(10)), (Wait::Sleep, Some(30))]);
-        assert_eq!(scheduler.find_next_deadline(5), Some(15));
-        assert_eq!(scheduler.find_next_deadline(100), Some(30));
+    fn slack_stretches_one_sleep_until_any_later_turn() {
+        let mut scheduler = create_waiters(0, &[(Wait::Sleep, Some(10)), (Wait::Sleep, Some(30))]);
+        let find = |time| scheduler.find_next_deadline(Some(Slack { thread: 1, time }));
+        assert_eq!([find(5), find(100)], [Some(15), Some(30)]);
 
         scheduler.begin_turn(12);
         assert_eq!(run_all(&mut scheduler), [(1, Wakeup::Timeout)]);
