@@ -29,7 +29,7 @@ expect() {
     echo "ok: ${*:3}"
 }
 
-test -z "$(gofmt -l "$source" | tee /dev/stderr)"
+diff /dev/null <(gofmt -l "$source")
 (cd "$source" && CC=cc go vet .)
 
 build static 0

@@ -122,7 +122,8 @@ test_etcd() {
         repeat "etcd with $cpus processors" etcd/cluster.toml $((seeds * 3 / 10)) --set servers.cpus=$cpus
     done
 
-    sweep etcd/cluster.toml $((seeds / 5)) --set 'servers.client_arguments=["--serializable"]'
+    # About one seed in five has a stale read.
+    sweep etcd/cluster.toml $((seeds > 20 ? seeds / 2 : 10)) --set 'servers.client_arguments=["--serializable"]'
     expect some "etcd with serializable reads is not" '"failure_kind":"linearizability'
 }
 
@@ -153,7 +154,7 @@ test_postgresql() {
 
     # A run names only its first anomaly.
     for history in results/replica/*/history.jsonl; do
-        "$atropos" check --model list-append --level snapshot-isolation --json "$history" || true
+        "$atropos" check --model list-append --level snapshot-isolation --json "$history" 2>errors || true
     done >runs
     expect some "READ COMMITTED shows read skew" 'G-single-item'
 }
