@@ -20,7 +20,7 @@ use crate::run::{LINEARIZABILITY, LIVENESS, NodeRoles, Outcome, TraceLine};
 use crate::scenario::Scenario;
 use crate::sweep::{
     DigestTrail, Interrupt, Interrupted, Record, RunDifference, RunFunction, Stopwatch,
-    has_exhausted_machine, has_exhausted_memory, has_panicked, run_guarded,
+    add_hang_to_results, has_exhausted_machine, has_exhausted_memory, has_panicked, run_guarded,
     run_twice_and_record_digests,
 };
 use crate::timeline::{MAX_EVENTS, PageNotes, Timeline};
@@ -137,6 +137,7 @@ impl FinishedRun {
             RunResults::with_fingerprint(scenario, fingerprint, &outcome, &operations);
         results.wall_seconds = Some(watch.elapsed_seconds());
         results.memory_exhausted = has_exhausted_memory(&outcome);
+        add_hang_to_results(&outcome, &mut results);
 
         let code = ExitCode::from_verdict(outcome.verdict, results.expected);
         FinishedRun {

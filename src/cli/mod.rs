@@ -52,10 +52,11 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use serde::Serialize;
 
 use crate::check::NamedModel;
+use crate::engine::HandlerCalls;
 use crate::registry::Registry;
 use crate::run::ProtocolMistake;
 use crate::scenario::ProtocolSpec;
-use crate::sweep::{Interrupt, Refusal, RunFunction, format_version};
+use crate::sweep::{Interrupt, Refusal, RunFunction, Watchdog, format_version};
 use exit_code::{CommandError, Result};
 use help::{EXAMPLES, EXIT_CODES};
 use output::{EscapingWriter, OutputOptions};
@@ -123,11 +124,26 @@ pub fn run(registry: &Registry) -> ExitCode {
 
     // A thread that panics must be able to print to stderr, so stderr is not locked.
     let mut err = EscapingWriter::for_terminal(anstream::stderr());
+    let interrupt = match args.command.create_watchdog() {
+        Ok(watchdog) => Interrupt::create_interrupt_for_signals().with_watchdog(watchdog),
+        Err(error) => return error.write_error_message(&mut err, ExitCode::Usage),
+    };
+
+    // These commands repeat their run for a timeline, which must not enter an endless call again.
+    let repeats_one_run = matches!(args.command, Command::Run(_) | Command::Replay(_));
+    let runner: RunFunction<'_> = &|scenario, seed, watcher| {
+        let mut run = || registry.run(scenario, seed, watcher);
+        match interrupt.find_endless_call() {
+            Some(call) if repeats_one_run => HandlerCalls::refuse_from(call, run).0,
+            _ => run(),
+        }
+    };
+
     let mut session = CommandContext {
         protocols: &registry.specs(),
         mistakes: registry.mistakes(),
         models: &registry.models,
-        runner: &|scenario, seed, watcher| registry.run(scenario, seed, watcher),
+        runner,
         out: &mut out,
         err: &mut err,
         exit_code: ExitCode::Unknown,
@@ -136,7 +152,7 @@ pub fn run(registry: &Registry) -> ExitCode {
         terminal_width: output::measure_terminal(),
         quiet: args.appearance.quiet,
         verbose: args.appearance.verbose && !args.appearance.quiet,
-        interrupt: Interrupt::create_interrupt_for_signals().with_watchdog(warnings::print_message),
+        interrupt: interrupt.clone(),
     };
 
     let result = warnings::fail_at_invalid_defaults(registry.mistakes())
@@ -153,7 +169,6 @@ pub fn run(registry: &Registry) -> ExitCode {
         Err(failure) => failure.write_error_message(session.err, session.exit_code),
     };
 
-    let interrupt = session.interrupt;
     drop(out);
     crate::guest::end_helper_processes();
     interrupt.end_process_by_signal();
@@ -212,6 +227,17 @@ impl CommandContext<'_> {
 }
 
 impl Command {
+    fn create_watchdog(&self) -> Result<Watchdog> {
+        /// A variant that hangs only fails to reproduce, but it costs seconds and keeps its memory.
+        const MAX_HANGS_OF_SHRINKING: usize = 10;
+
+        let mut watchdog = Watchdog::new(warnings::print_message)?;
+        if matches!(self, Command::Shrink(_)) {
+            watchdog.max_unreported_hangs = Some(MAX_HANGS_OF_SHRINKING);
+        }
+        Ok(watchdog)
+    }
+
     fn has_machine_readable_output(&self) -> bool {
         match self {
             Command::Run(args) => args.options.json,

@@ -58,7 +58,8 @@ pub(super) fn apply_color_option(words: impl Iterator<Item = String>) {
 struct StandardOutput(Box<dyn Write>);
 
 pub(super) fn open_stdout(is_for_program: bool) -> impl Write {
-    let stdout = io::stdout().lock();
+    // A handler may print, and runs on another thread, so stdout is not locked.
+    let stdout = io::stdout();
 
     if is_for_program {
         let writer = EscapingWriter(AutoStream::always_ansi(stdout), escape_for_json);

@@ -2,17 +2,18 @@
 
 use std::io;
 use std::ops::Range;
+use std::sync::Arc;
 
 use super::execution::{FinishedRun, Verification};
 use super::exit_code::{CommandError, ExitCode};
 use super::output::{quote_file_name, quote_for_shell};
 use super::sweep::{MIN_VALID, create_run_record};
-use super::warnings::report_mistakes;
+use super::warnings::{print_message, report_mistakes};
 use super::{regressions, scenario_file};
 use crate::base::{ForkedSeed, Seed};
 use crate::registry::Registry;
 use crate::sweep::{
-    Ending, EventCoverage, Interrupt, RegressionSeed, RegressionsFile, RunFunction,
+    Ending, EventCoverage, Interrupt, RegressionSeed, RegressionsFile, RunFunction, Watchdog,
     count_available_threads, in_order,
 };
 
@@ -71,6 +72,7 @@ impl ScenarioTest<'_> {
     /// a limit. Each event that the scenario requires with `[[expect]] sometimes` must occur in at
     /// least one run. A [mistake](crate::run::ProtocolMistake) in the protocol is a warning on
     /// stderr, or a panic if the protocol has strict declarations.
+    /// On Linux, a handler that never returns fails the test too.
     #[track_caller]
     pub fn check(self) {
         if let Err(message) = self.run_until_first_failure() {
@@ -105,8 +107,9 @@ impl ScenarioTest<'_> {
 
         let runner: RunFunction<'_> =
             &|scenario, seed, watcher| registry.run(scenario, seed, watcher);
+        let watchdog = Arc::new(Watchdog::new(print_message)?);
         let run_seed = |index: u64| {
-            let interrupt = Interrupt::default();
+            let interrupt = Interrupt::default().with_watchdog(Arc::clone(&watchdog));
             FinishedRun::run_seed(
                 runner,
                 &scenario,
@@ -143,7 +146,7 @@ impl ScenarioTest<'_> {
 
             let record = create_run_record(&run);
             has_expected_violation |= record.ending == Ending::Wanted;
-            if !record.ending.is_failure() {
+            if !record.ending.is_failure() && !record.has_hung() {
                 return Ok(());
             }
 
@@ -161,6 +164,8 @@ impl ScenarioTest<'_> {
 
         if let Some((run, record)) = failed {
             let why_not_added = match file {
+                // A line of the file needs a failed check.
+                _ if record.has_hung() => None,
                 Some(file) => regressions::add(&file, &record, &scenario)
                     .err()
                     .map(|error| describe_error(&error)),

@@ -1,6 +1,7 @@
 //! Shows what the nodes hold at the end of a run, without changing the run.
 
 use super::event::{Event, FaultEvent};
+use super::handler_calls::RunningHandler;
 use super::node::DelayedOutput;
 use super::world::{World, select_config};
 use crate::base::{ClientId, JournalId, Journals, NodeId, SimDuration, SimTime, Ticket, mix_bits};
@@ -125,6 +126,7 @@ impl<P: Process, C> World<P, C> {
         };
         let config = select_config(&*self.config, &self.node_configs, node, self.core.env.now);
 
+        let _running = RunningHandler::enter("start", node, host.now);
         (P::start(config, boot, &mut host), host.output)
     }
 }

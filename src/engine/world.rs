@@ -8,6 +8,7 @@ use super::config::{EnvironmentConfig, WorldConfig, check_config};
 use super::core::EngineState;
 use super::counters::{Counters, increase_counter};
 use super::event::{Event, FaultEvent};
+use super::handler_calls::RunningHandler;
 use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
 use super::node::{DiskWrites, InboxItem, NodeState};
@@ -22,8 +23,8 @@ use crate::base::{
 };
 use crate::network::Loss;
 use crate::process::{
-    Boot, BootKind, Client, ClientTimer, CommandId, Context, NoClient, Process, RandomDrawId,
-    RequestId, SharedAnswers,
+    Boot, BootKind, Client, ClientTimer, CommandId, Context, NoClient, Payload, Process,
+    RandomDrawId, RequestId, SharedAnswers,
 };
 use crate::storage::SyncResult;
 
@@ -294,6 +295,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
 
     pub(crate) fn start_extra_time_of_clients<O: Observer<P>>(&mut self, observer: &mut O) {
         for (id, client) in (0..).zip(&mut self.clients) {
+            let _running = RunningHandler::enter("on_extra_time", ClientId(id), self.core.env.now);
             client.on_extra_time(&mut ClientOutputHandler {
                 core: &mut self.core,
                 observer,
@@ -434,6 +436,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     observer,
                     node: to,
                 };
+                let _running =
+                    RunningHandler::enter_with_kind("on_message", to, entry.time, || {
+                        message.kind()
+                    });
                 process.on_message(from, message, &mut host);
                 self.finish_node_event(to, observer);
             }
@@ -452,6 +458,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     observer,
                     node: to,
                 };
+                let _running =
+                    RunningHandler::enter_with_kind("on_request", to, entry.time, || {
+                        request.kind()
+                    });
                 process.on_request(client, id, request, &mut host);
                 self.finish_node_event(to, observer);
             }
@@ -468,6 +478,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     observer,
                     client,
                 };
+                let _running =
+                    RunningHandler::enter_with_kind("on_response", client, entry.time, || {
+                        response.kind()
+                    });
                 receiver.on_response(from, id, response, &mut host);
             }
             Event::Timer { node, index } => {
@@ -620,6 +634,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     observer,
                     client,
                 };
+                let _running = RunningHandler::enter("start", client, time);
                 self.clients[client.index()].start(&mut host);
             }
             Event::Fault(FaultEvent::Closed { from, to }) => {
@@ -654,6 +669,7 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 observer,
                 client,
             };
+            let _running = RunningHandler::enter("on_connection_closed", client, host.core.env.now);
             self.clients[client.index()].on_connection_closed(from, &mut host);
         }
     }
@@ -680,6 +696,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
             observer,
             client,
         };
+        let _running =
+            RunningHandler::enter_with_kind("on_response", client, host.core.env.now, || {
+                response.kind()
+            });
         self.clients[client.index()].on_response(from, id, response, &mut host);
     }
 
@@ -698,6 +718,10 @@ impl<P: Process, C: Client<P>> World<P, C> {
             observer,
             client,
         };
+        let _running =
+            RunningHandler::enter_with_kind("on_timer", client, host.core.env.now, move || {
+                timer.0.to_string()
+            });
         self.clients[client.index()].on_timer(timer, &mut host);
     }
 }
@@ -742,6 +766,7 @@ impl<P: Process, C> World<P, C> {
             observer,
             node,
         };
+        let _running = RunningHandler::enter("start", node, host.core.env.now);
         let process = self.processes[node.index()].insert(P::start(config, boot, &mut host));
         if let Some(added) = &self.added_settings {
             (added.apply)(process, &added.settings, kind, &mut host);
@@ -861,6 +886,10 @@ impl<P: Process, C> World<P, C> {
                     .env
                     .effects
                     .deliver_command(node, Digest::of(&command));
+                let _running =
+                    RunningHandler::enter_with_kind("on_admin", node, self.core.env.now, || {
+                        command.kind()
+                    });
                 self.run_handler(node, observer, |process, ctx| {
                     process.on_admin(command, ctx);
                 });
@@ -868,6 +897,8 @@ impl<P: Process, C> World<P, C> {
             }
             InboxItem::Closed { peer } => {
                 observer.on_connection_closed(self.core.env.now, LinkId::new(peer, node));
+                let _running =
+                    RunningHandler::enter("on_connection_closed", node, self.core.env.now);
                 self.run_handler(node, observer, |process, ctx| {
                     process.on_connection_closed(peer, ctx);
                 });
@@ -875,6 +906,7 @@ impl<P: Process, C> World<P, C> {
             InboxItem::Shutdown => {
                 observer.on_shutdown(self.core.env.now, node);
                 self.begin_handover(node);
+                let _running = RunningHandler::enter("on_shutdown", node, self.core.env.now);
                 self.run_handler(node, observer, P::on_shutdown);
             }
         }
@@ -895,6 +927,8 @@ impl<P: Process, C> World<P, C> {
         };
         observer.on_happening(self.core.env.now, &happening);
 
+        let _running =
+            RunningHandler::enter_with_kind("on_message", to, self.core.env.now, || message.kind());
         self.run_handler(to, observer, |process, ctx| {
             process.on_message(from, message, ctx);
         });
@@ -916,6 +950,9 @@ impl<P: Process, C> World<P, C> {
             request: &request,
         };
         observer.on_happening(self.core.env.now, &happening);
+
+        let _running =
+            RunningHandler::enter_with_kind("on_request", to, self.core.env.now, || request.kind());
         self.run_handler(to, observer, |process, ctx| {
             process.on_request(client, id, request, ctx);
         });
@@ -926,6 +963,10 @@ impl<P: Process, C> World<P, C> {
         increase_counter(&mut self.core.env.counters.timers, 1);
         timer.hash(&mut self.core.env.digest);
         observer.on_happening(self.core.env.now, &Happening::Timer { node, timer });
+
+        let name_timer = move || format!("{timer:?}");
+        let _running =
+            RunningHandler::enter_with_kind("on_timer", node, self.core.env.now, name_timer);
         self.run_handler(node, observer, |process, ctx| process.on_timer(timer, ctx));
     }
 
@@ -987,6 +1028,8 @@ impl<P: Process, C> World<P, C> {
             node,
         };
 
+        // The loop counts as one call, because it is endless if each `on_durable` writes again.
+        let _running = RunningHandler::enter("on_durable", node, host.core.env.now);
         loop {
             let NodeState { flags, writes, .. } = &mut host.core.nodes[node.index()];
             let writes = writes.get_or_init();
@@ -1114,6 +1157,7 @@ impl<P: Process, C> World<P, C> {
                 observer,
                 node,
             };
+            let _running = RunningHandler::enter("on_durable", node, host.core.env.now);
             process.on_durable(ticket, result, &mut host);
         }
     }

@@ -130,6 +130,8 @@ pub struct PrivateOutcome {
     pub(super) baseline: Option<Box<Baseline>>,
     /// The sorted indices of the lost writes and dirty reads, if `durability` has needed them.
     pub(crate) lost_operations: Option<Vec<usize>>,
+    /// The call of a handler that never returned.
+    pub(crate) endless_call: Option<Box<crate::engine::HandlerCall>>,
 }
 
 impl Deref for PrivateOutcome {

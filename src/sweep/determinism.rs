@@ -3,6 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::hash::Hasher;
 
+use super::hung_run::has_hung;
 use super::memory::has_exhausted_memory;
 use super::trail::DigestTrail;
 use super::{Interrupt, Interrupted, RunFunction, run_guarded};
@@ -61,7 +62,7 @@ pub(crate) fn run_twice_and_record_digests(
     });
     let first = run(&mut watcher)?;
     let first_observations = watcher.observations;
-    if !must_repeat(&first) {
+    if !must_repeat(&first) || has_hung(&first) {
         return Ok((first, None, trail));
     }
 
@@ -144,12 +145,13 @@ pub(crate) fn run_twice_and_record_digests(
     Ok((first, Some(difference), trail))
 }
 
-/// True if a server has reached its limit of processor time or of memory.
+/// True if a handler or a server has reached its limit of processor time or of memory.
 pub(crate) fn has_exhausted_machine(outcome: &Outcome) -> bool {
-    outcome
-        .program
-        .as_ref()
-        .is_some_and(|program| program.has_reached_limit())
+    has_hung(outcome)
+        || outcome
+            .program
+            .as_ref()
+            .is_some_and(|program| program.has_reached_limit())
 }
 
 /// A difference often shows in a system call long before it changes an event. Two more runs list the

@@ -1,13 +1,16 @@
-//! Protects a sweep from a run that panics or exhausts the memory.
+//! Protects a sweep from a run that panics, hangs or exhausts the memory.
 //!
 //! A run that panics gets the verdict `invalid` and the failed check `panic`.
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::determinism::TraceWatcher;
+use super::hung_run::{describe_hang, repeat_until_hang};
 use super::memory::MemoryGuard;
-use super::watchdog::WatchedRun;
+use super::watchdog::{RunActivity, RunToWatch};
+use super::workers::{Worker, run_on_one_worker};
 use super::{Interrupt, Interrupted, Refusal};
 use crate::base::{Digest, ForkedSeed, Seed, SimTime, pluralize};
 use crate::check::Verdict;
@@ -40,31 +43,89 @@ pub fn run_guarded(
     watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
-    run_with_guard(&run, scenario, seed, watcher, interrupt)
+    run_with_watchdog(&run, scenario, seed, watcher, interrupt)
 }
 
 /// Not generic, so that the compiler generates the code once.
-fn run_with_guard(
+fn run_with_watchdog(
     run: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
     scenario: &Scenario,
     seed: Seed,
     watcher: &mut dyn Watcher,
     interrupt: &Interrupt,
 ) -> Result<Outcome, Interrupted> {
+    let activity = Arc::<RunActivity>::default();
+    let may_wait = watcher.traces();
+    let mut guarded = || run_with_guard(run, scenario, seed, watcher, interrupt, &activity);
+
+    // Programs have a timeout of their own.
+    let is_program = scenario.workload().cost.is_slow();
+    let Some(watchdog) = interrupt.watchdog.as_ref().filter(|_| !is_program) else {
+        return guarded();
+    };
+
+    let mut result = None;
+    let mut run_on_worker = |worker: &Worker| {
+        let watch = RunToWatch {
+            watchdog: Arc::clone(watchdog),
+            activity: Arc::clone(&activity),
+            seed: ForkedSeed::new(seed, scenario.forks_of_seed(seed)),
+            max_memory_bytes: scenario.limits.memory_bytes,
+            may_wait,
+        };
+        result = Some(worker.watch(watch, &mut guarded));
+    };
+
+    let worker = Worker::of_current_thread();
+    match &worker {
+        Some(worker) => run_on_worker(worker),
+        // SAFETY: only this crate can call `with_watchdog`, which states the rule about threads. Of
+        // the caller's data, a handler changes only the watcher, which `activity` protects.
+        #[allow(unsafe_code)]
+        None => _ = unsafe { run_on_one_worker(&mut run_on_worker) },
+    }
+
+    let call = match result {
+        Some(Ok(result)) => return result,
+        Some(Err(call)) => call,
+        // No thread could start.
+        None => return guarded(),
+    };
+
+    let outcome = repeat_until_hang(run, scenario, seed, call);
+    if worker.is_none() {
+        let _ = watchdog.call_of_single_run.set(call);
+    }
+
+    if let Some(max) = watchdog.max_unreported_hangs {
+        let seed = outcome.forked_seed();
+        (watchdog.warn)(&format!(
+            "in a run of seed {seed}, {}",
+            describe_hang(&outcome)
+        ));
+
+        if watchdog.hangs.fetch_add(1, Ordering::Relaxed) + 1 >= max {
+            interrupt.stop_tasks();
+        }
+    }
+
+    Ok(outcome)
+}
+
+fn run_with_guard(
+    run: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut dyn Watcher,
+    interrupt: &Interrupt,
+    activity: &RunActivity,
+) -> Result<Outcome, Interrupted> {
     // After an interrupt, the user would wait for a whole batch of slow events.
     let cost = scenario.workload().cost;
     let is_batched = watcher.events_per_call() >= EVENTS_PER_BATCH && !cost.is_slow();
 
-    // Programs have a timeout of their own, and a trace can wait for its reader.
-    let watchdog = interrupt
-        .watchdog
-        .as_ref()
-        .filter(|_| !cost.is_slow() && !watcher.traces());
-    let watched = watchdog
-        .map(|watchdog| watchdog.watch(ForkedSeed::new(seed, scenario.forks_of_seed(seed))));
-
     let mut progress = RunInterrupter {
-        watched,
+        activity,
         events_per_call: if is_batched { EVENTS_PER_BATCH } else { 1 },
         watcher,
         interrupt,
@@ -78,7 +139,6 @@ fn run_with_guard(
     };
 
     let result = catch_panic_with_mistakes(|| run(scenario, seed, &mut progress));
-    progress.watched = None;
 
     let RunInterrupter {
         is_interrupted,
@@ -93,7 +153,7 @@ fn run_with_guard(
         return Err(Interrupted);
     }
 
-    let find_event = || find_event_after(events, run, scenario, seed, interrupt);
+    let find_event = || find_event_after(events, run, scenario, seed, interrupt, activity);
 
     let (panic, mistakes) = match result {
         Ok(mut outcome) => {
@@ -193,6 +253,7 @@ fn find_event_after(
     scenario: &Scenario,
     seed: Seed,
     interrupt: &Interrupt,
+    activity: &RunActivity,
 ) -> Option<(SimTime, String)> {
     let mut first_line = None;
     let mut watcher = TraceWatcher {
@@ -201,7 +262,10 @@ fn find_event_after(
                 first_line = Some(line);
             }
         },
-        on_event: |_| !interrupt.is_interrupted(),
+        on_event: |_| {
+            activity.report_progress();
+            !interrupt.is_interrupted()
+        },
     };
     let _ = catch_panic(|| run(scenario, seed, &mut watcher));
 
@@ -219,7 +283,7 @@ pub fn has_panicked(outcome: &Outcome) -> bool {
 struct RunInterrupter<'w> {
     watcher: &'w mut dyn Watcher,
     interrupt: &'w Interrupt,
-    watched: Option<Arc<WatchedRun>>,
+    activity: &'w RunActivity,
     memory: MemoryGuard,
     events_per_call: usize,
     /// An interrupted run has an incomplete outcome, which must not count as a result.
@@ -235,10 +299,7 @@ struct RunInterrupter<'w> {
 impl RunInterrupter<'_> {
     #[inline]
     fn look_for_interrupt(&mut self, work: u64) {
-        if let Some(run) = &self.watched {
-            run.report_progress();
-        }
-
+        self.activity.report_progress();
         self.is_interrupted |= self.interrupt.is_interrupted();
 
         self.work_left = self.work_left.saturating_sub(work);
@@ -255,7 +316,7 @@ impl Watcher for RunInterrupter<'_> {
     }
 
     fn on_line(&mut self, line: TraceLine) {
-        self.watcher.on_line(line);
+        self.activity.call_watcher(|| self.watcher.on_line(line));
     }
 
     fn on_roles(&mut self, roles: &NodeRoles) {
@@ -267,7 +328,8 @@ impl Watcher for RunInterrupter<'_> {
     }
 
     fn on_observation(&mut self, observation: &dyn fmt::Debug) {
-        self.watcher.on_observation(observation);
+        self.activity
+            .call_watcher(|| self.watcher.on_observation(observation));
     }
 
     fn on_event(&mut self, digest: Digest) -> bool {

@@ -81,7 +81,12 @@ impl Guide {
             seed.0 - self.first_seed.0 < self.runs + Self::LAG,
             "the guide knows the earlier runs"
         );
-        self.planned.remove(&seed).unwrap_or_else(|| seed.into())
+
+        // After a hang, another thread asks for the same run.
+        self.planned
+            .get(&seed)
+            .cloned()
+            .unwrap_or_else(|| seed.into())
     }
 
     /// Adds the runs in the order of their last seeds. Returns the number of states that no earlier
@@ -94,6 +99,7 @@ impl Guide {
             self.runs,
             "runs are added in order"
         );
+        self.planned.remove(&run.last_seed());
 
         if self.runs.is_multiple_of(Self::BATCH) {
             self.states = KnownStates::default();

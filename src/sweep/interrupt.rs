@@ -143,12 +143,19 @@ impl Interrupt {
     #[doc(hidden)]
     pub fn end_process_by_signal(&self) {}
 
-    /// Another thread calls `warn` if a run stops looking for this interrupt.
-    pub(crate) fn with_watchdog(self, warn: fn(&str)) -> Self {
+    /// A run with this interrupt is `unknown` if a handler never returns. It may move to another
+    /// thread, so its function and its watcher must not be bound to the caller's thread. After a
+    /// hang, a pool repeats the whole task.
+    pub(crate) fn with_watchdog(self, watchdog: impl Into<Arc<Watchdog>>) -> Self {
         Interrupt {
-            watchdog: Some(Arc::new(Watchdog::new(warn))),
+            watchdog: Some(watchdog.into()),
             ..self
         }
+    }
+
+    /// Returns the number of the endless call, if a run outside of a pool has hung.
+    pub(crate) fn find_endless_call(&self) -> Option<u64> {
+        self.watchdog.as_ref()?.call_of_single_run.get().copied()
     }
 
     /// Returns a clone that also ends long runs when `watch` reaches `seconds`.

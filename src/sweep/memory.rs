@@ -264,6 +264,11 @@ fn read_memory_use() -> Option<MemoryUse> {
     None
 }
 
+/// Returns 0 if the memory is unknown.
+pub(super) fn read_resident_memory() -> u64 {
+    read_memory_use().unwrap_or_default().resident
+}
+
 /// Returns 0 if the peak is unknown.
 pub(crate) fn read_peak_memory() -> u64 {
     find_number(&read_file("/proc/self/status"), "VmHWM:").unwrap_or(0) * 1024

@@ -16,8 +16,11 @@ mod check;
 mod coverage;
 mod determinism;
 mod failures;
+#[cfg(target_os = "linux")]
+mod frozen_thread;
 mod guard;
 mod guide;
+mod hung_run;
 mod interrupt;
 mod memory;
 mod pool;
@@ -30,6 +33,7 @@ mod summary;
 mod tests;
 mod trail;
 mod watchdog;
+mod workers;
 
 pub(crate) use allocator::{fit_arenas_into_address_space, keep_memory_between_runs};
 #[doc(hidden)]
@@ -49,6 +53,7 @@ pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
 #[doc(hidden)]
 pub use guide::{Guide, StateCoverage};
+pub(crate) use hung_run::{HungSeed, MAX_HANGS, add_hang_to_results};
 #[doc(hidden)]
 pub use interrupt::INTERRUPTED_CODE;
 pub(crate) use interrupt::Refusal;
@@ -68,6 +73,7 @@ pub(crate) use summary::SweepSummary;
 pub(crate) use trail::DigestTrail;
 #[doc(hidden)]
 pub use trail::EventDigestRecorder;
+pub(crate) use watchdog::Watchdog;
 
 use std::ops::Range;
 
@@ -85,7 +91,8 @@ pub type RunFunction<'a> = &'a (dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Out
 
 impl Registry {
     /// Runs `scenario` with each seed, on all cores. `inspect` receives the results in the order of
-    /// the seeds. If a protocol panics, the verdict of the run is `invalid`.
+    /// the seeds. If a protocol panics, the verdict of the run is `invalid`. On Linux, it is
+    /// `unknown` if a handler never returns. The thread and the memory of such a run are not freed.
     ///
     /// ```
     /// # use atropos::{check::Verdict, registry::Registry, scenario::{Source, read}};
@@ -115,7 +122,9 @@ impl Registry {
         let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
             self.run(scenario, seed, watcher)
         };
-        let interrupt = Interrupt::default();
+        let watchdog = Watchdog::new(|message| eprintln!("warning: {message}"));
+        let watchdog = watchdog.unwrap_or_else(|why| panic!("{why}"));
+        let interrupt = Interrupt::default().with_watchdog(watchdog);
         let work = |i: u64| run_guarded(run, scenario, Seed(seeds.start + i), &mut (), &interrupt);
 
         let inspect = |_, outcome: Result<Outcome, Interrupted>| {

@@ -11,17 +11,16 @@ use std::collections::BTreeMap;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
-use std::thread::{self, Builder, available_parallelism};
+use std::thread::available_parallelism;
 use std::time::{Duration, Instant};
 
-use super::KeptBlocks;
 use super::memory::find_address_space_limit;
+use super::workers::{STACK_BYTES, Worker, run_workers};
 
 /// The maximum number of undelivered results for each thread.
 pub(crate) const MAX_UNDELIVERED: usize = 32;
 /// The time after which the results of an incomplete batch are delivered one by one.
 const MAX_BATCH_DELAY: Duration = Duration::from_millis(100);
-const STACK_BYTES: usize = 8 << 20;
 
 /// Returns the number of threads that this process can run in parallel, or 1 if it is unknown.
 pub fn count_available_threads() -> usize {
@@ -153,7 +152,7 @@ fn count_affordable_threads() -> usize {
 }
 
 /// A panic of a task is raised again when its turn comes, so a poisoned lock is no error.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -181,11 +180,11 @@ fn schedule_tasks(
 
     let next_index = || lock(&indices).recv().ok();
 
-    let run_worker = || {
-        let _blocks = KeptBlocks::begin();
-
-        while let Some(index) = next_index() {
+    let run_worker = |worker: &Worker| {
+        while let Some(index) = worker.begin_task(next_index) {
             let result = catch_unwind(AssertUnwindSafe(|| work(index)));
+            worker.finish_task();
+
             if send_result.send((index, result)).is_err() {
                 break;
             }
@@ -197,24 +196,10 @@ fn schedule_tasks(
         }
     };
 
-    thread::scope(|scope| {
-        // `thread::scope` waits for all threads. A thread stops when its channels are disconnected.
+    run_workers(threads, &run_worker, || {
+        // `run_workers` waits for all threads. A thread stops when its channels are disconnected.
         let add_index = add_index;
         let results = results;
-        for started in 0..threads {
-            match Builder::new()
-                .stack_size(STACK_BYTES)
-                .spawn_scoped(scope, run_worker)
-            {
-                Err(error) if started == 0 => {
-                    let message = format!("cannot start a thread: {error}");
-                    return Err(io::Error::new(error.kind(), message));
-                }
-                // If a thread cannot start, the other threads do its work.
-                Err(_) => break,
-                Ok(_) => {}
-            }
-        }
 
         let mut remaining = 0..count;
         let mut add_indices = |max: usize| {
@@ -250,8 +235,6 @@ fn schedule_tasks(
 
             add_indices(1);
         }
-
-        Ok(())
     })
 }
 

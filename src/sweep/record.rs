@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use super::hung_run::{create_cause_of_hang, describe_hang, has_hung};
 use crate::base::keys::choices;
 use crate::base::{Fork, ForkedSeed, NodeId, Seed, SimDuration, SimTime};
 use crate::check::Verdict;
@@ -100,8 +101,15 @@ impl Record {
     pub fn new(outcome: &Outcome, results: &RunResults, ending: Ending, reason: &str) -> Self {
         let failing_check = outcome.violation().map_or("", |check| check.name);
         let failure_kind = match outcome.cause() {
+            _ if has_hung(outcome) => create_cause_of_hang().name_failure_kind(),
             Some(cause) if ending != Ending::Differs => Cause::name_failure_kind(cause),
             _ => name_kind_without_cause(failing_check, ending, outcome.verdict),
+        };
+
+        let reason = if has_hung(outcome) {
+            &describe_hang(outcome)
+        } else {
+            reason
         };
 
         Record {
@@ -134,6 +142,12 @@ impl Record {
     /// Returns true if the violation of the run is a panic.
     pub fn has_panicked(&self) -> bool {
         self.failing_check == PANIC
+    }
+
+    /// Returns true if a handler never returned.
+    pub(crate) fn has_hung(&self) -> bool {
+        self.verdict == Verdict::Unknown
+            && self.failure_kind == create_cause_of_hang().name_failure_kind()
     }
 
     /// A panic in a simulated event keeps the history and the counters.

@@ -3,7 +3,7 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::{EventCoverage, FailureKinds, Statistics};
+use super::{EventCoverage, FailureKinds, HungSeed, Statistics};
 use crate::base::DIGEST_SCHEME;
 use crate::scenario::{RequiredEvent, Scenario};
 
@@ -28,6 +28,8 @@ pub(crate) struct SweepSummary {
     pub(crate) failed_regression_seeds: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) warnings: Vec<Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hangs: Vec<HungSeed>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) guided: bool,
 }

@@ -1,120 +1,242 @@
-//! Names a run that no longer advances.
+//! Decides that a handler will never return.
 //!
-//! Nothing can end a handler that never returns, and a sweep waits for its seeds in order. Without
-//! this warning, the user would not learn the seed.
+//! Only the processor time of the thread within one call counts. So a loaded machine, a stopped
+//! process and a slow check of the history raise no alarm. A run that stands still in another way,
+//! such as in a deadlock, gets only a warning.
+#![allow(unsafe_code)]
 
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
-use std::thread;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+#[cfg(target_os = "linux")]
+use super::frozen_thread::ThreadHandle;
+use super::memory::{MemoryGuard, read_resident_memory};
 use crate::base::ForkedSeed;
+use crate::engine::HandlerCalls;
+use crate::scenario::parse_duration;
 
-/// The watchdog counts its own ticks of a second, so a suspended process raises no alarm.
-const MAX_SILENT_TICKS: u32 = 15;
+/// A loop can allocate some tens of megabytes in this time.
+pub(super) const TICK: Duration = Duration::from_millis(20);
+/// The watchdog counts its own ticks, so a suspended process gets no warning.
+const MAX_SILENT_TICKS: u32 = 750;
 
+/// The limit depends on the machine and the build, so it is no key of a scenario.
+const TIMEOUT_VARIABLE: &str = "ATROPOS_HANDLER_TIMEOUT";
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
+
+const MAX_GROWTH_BYTES: u64 = 1 << 30;
+const MAX_GROWTH_BYTES_AT_LIMIT: u64 = 16 << 20;
+
+/// The settings and the findings that all runs of a command share.
 #[derive(Debug)]
-pub(super) struct Watchdog {
-    runs: Mutex<Vec<Weak<WatchedRun>>>,
-    thread: Once,
-    warn: fn(&str),
-}
-
-#[derive(Debug)]
-pub(super) struct WatchedRun {
-    seed: ForkedSeed,
-    silent_ticks: AtomicU32,
-}
-
-impl WatchedRun {
-    pub(super) fn report_progress(&self) {
-        self.silent_ticks.store(0, Ordering::Relaxed);
-    }
+pub(crate) struct Watchdog {
+    timeout: Duration,
+    pub(super) warn: fn(&str),
+    /// For a command that does not report its runs: each hang is a warning, and so many hangs
+    /// interrupt the command.
+    pub(crate) max_unreported_hangs: Option<usize>,
+    pub(super) hangs: AtomicUsize,
+    /// The number of the first endless call outside of a pool of threads.
+    pub(super) call_of_single_run: OnceLock<u64>,
 }
 
 impl Watchdog {
-    pub(super) fn new(warn: fn(&str)) -> Self {
-        Watchdog {
-            runs: Mutex::default(),
-            thread: Once::new(),
+    /// Any thread can call `warn`.
+    #[expect(clippy::disallowed_methods, reason = "the limit changes no event")]
+    pub(crate) fn new(warn: fn(&str)) -> Result<Self, String> {
+        let timeout = match std::env::var_os(TIMEOUT_VARIABLE) {
+            Some(text) => parse_timeout(&text.to_string_lossy())
+                .map_err(|why| format!("invalid time in the variable {TIMEOUT_VARIABLE}: {why}"))?,
+            None => DEFAULT_TIMEOUT,
+        };
+
+        Ok(Watchdog {
+            timeout,
             warn,
+            max_unreported_hangs: None,
+            hangs: AtomicUsize::new(0),
+            call_of_single_run: OnceLock::new(),
+        })
+    }
+}
+
+fn parse_timeout(text: &str) -> Result<Duration, String> {
+    let timeout = Duration::from_nanos(parse_duration(text)?.as_ns());
+    if timeout < TICK {
+        return Err(format!("expected at least {TICK:?}, found `{text}`"));
+    }
+    Ok(timeout)
+}
+
+/// What a run tells the watchdog, besides the calls of its handlers.
+#[derive(Default)]
+pub(super) struct RunActivity {
+    silent_ticks: AtomicU32,
+    is_in_watcher: AtomicBool,
+}
+
+impl RunActivity {
+    pub(super) fn report_progress(&self) {
+        self.silent_ticks.store(0, Ordering::Relaxed);
+    }
+
+    /// The watcher of a run outlives a frozen thread, so it must not be left half changed.
+    pub(super) fn call_watcher(&self, call: impl FnOnce()) {
+        self.is_in_watcher.swap(true, Ordering::SeqCst);
+        call();
+        self.is_in_watcher.store(false, Ordering::SeqCst);
+    }
+}
+
+pub(super) struct RunToWatch {
+    pub(super) watchdog: Arc<Watchdog>,
+    pub(super) activity: Arc<RunActivity>,
+    pub(super) seed: ForkedSeed,
+    pub(super) max_memory_bytes: Option<u64>,
+    /// A trace can wait for its reader.
+    pub(super) may_wait: bool,
+}
+
+pub(super) struct WatchedRun {
+    run: RunToWatch,
+    thread: ThreadHandle,
+    calls: *const HandlerCalls,
+    /// The first tick that has seen the latest call.
+    first_sample: Option<Sample>,
+}
+
+// SAFETY: the pointers lead to atomics of a thread that outlives the value.
+unsafe impl Send for WatchedRun {}
+
+#[derive(Clone, Copy)]
+struct Sample {
+    call: u64,
+    processor_time: Duration,
+    resident_bytes: u64,
+}
+
+impl WatchedRun {
+    /// # Safety
+    ///
+    /// The result must not outlive the current thread.
+    pub(super) unsafe fn on_current_thread(run: RunToWatch) -> Self {
+        WatchedRun {
+            run,
+            // SAFETY: see above.
+            thread: unsafe { ThreadHandle::of_current_thread() },
+            calls: HandlerCalls::restart_count(),
+            first_sample: None,
         }
     }
 
-    /// The watch ends when the caller drops the result.
-    pub(super) fn watch(self: &Arc<Self>, seed: ForkedSeed) -> Arc<WatchedRun> {
-        self.thread.call_once(|| {
-            let watchdog = Arc::clone(self);
-            // If no thread can start, only the warning is lost.
-            let _ = thread::Builder::new().spawn(move || watchdog.tick_forever());
-        });
+    /// If a handler is in an endless loop, freezes its thread and returns the number of the call.
+    pub(super) fn tick(&mut self) -> Option<u64> {
+        /// The loop may allocate while the watchdog waits for its next tick.
+        const ATTEMPTS_PER_TICK: usize = 16;
 
-        self.add_run(seed)
+        self.warn_if_silent();
+        let call = self.find_endless_call()?;
+
+        let may_freeze = || {
+            let is_in_watcher = self.run.activity.is_in_watcher.load(Ordering::SeqCst);
+            self.find_running_call() == Some(call) && !is_in_watcher
+        };
+        let is_frozen = (0..ATTEMPTS_PER_TICK).any(|_| self.thread.try_to_freeze(may_freeze));
+        is_frozen.then_some(call)
     }
 
-    fn add_run(&self, seed: ForkedSeed) -> Arc<WatchedRun> {
-        let run = Arc::new(WatchedRun {
-            seed,
-            silent_ticks: AtomicU32::new(0),
-        });
+    fn warn_if_silent(&self) {
+        let run = &self.run;
+        let ticks = run.activity.silent_ticks.fetch_add(1, Ordering::Relaxed);
 
-        let mut runs = self.lock_runs();
-        runs.retain(|run| run.strong_count() > 0);
-        runs.push(Arc::downgrade(&run));
-        run
-    }
-
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "only the real time reveals an endless loop"
-    )]
-    fn tick_forever(&self) {
-        loop {
-            thread::sleep(Duration::from_secs(1));
-
-            for seed in self.tick() {
-                (self.warn)(&format!(
-                    "seed {seed} has not advanced for {MAX_SILENT_TICKS} s: a handler may be in an endless loop; \
-                     a second Ctrl-C ends the program"
-                ));
-            }
+        if ticks == MAX_SILENT_TICKS && !run.may_wait {
+            let seconds = (TICK * ticks).as_secs();
+            (run.watchdog.warn)(&format!(
+                "seed {} has not advanced for {seconds} s: the protocol may be blocked or in an \
+                 endless loop; a second Ctrl-C ends the program",
+                run.seed
+            ));
         }
     }
 
-    /// Returns the seeds whose silence has just reached the limit.
-    fn tick(&self) -> Vec<ForkedSeed> {
-        let mut stuck = Vec::new();
-        for run in self.lock_runs().iter().filter_map(Weak::upgrade) {
-            if run.silent_ticks.fetch_add(1, Ordering::Relaxed) == MAX_SILENT_TICKS {
-                stuck.push(run.seed.clone());
-            }
-        }
-        stuck
+    fn find_endless_call(&mut self) -> Option<u64> {
+        let now = Sample {
+            call: self.find_running_call()?,
+            processor_time: self.thread.read_processor_time()?,
+            resident_bytes: read_resident_memory(),
+        };
+        let Some(first) = self.first_sample.filter(|first| first.call == now.call) else {
+            self.first_sample = Some(now);
+            return None;
+        };
+
+        let timeout = self.run.watchdog.timeout;
+        let time = now.processor_time.saturating_sub(first.processor_time);
+        let growth = now.resident_bytes.saturating_sub(first.resident_bytes);
+        let is_at_limit = || !MemoryGuard::new(self.run.max_memory_bytes).has_room_for_reserves();
+
+        // Other threads allocate too, so the growth alone does not convict this call.
+        let is_endless = time >= timeout
+            || (time >= timeout / 20 && growth >= MAX_GROWTH_BYTES)
+            || (time >= timeout / 200 && growth >= MAX_GROWTH_BYTES_AT_LIMIT && is_at_limit());
+        is_endless.then_some(now.call)
     }
 
-    fn lock_runs(&self) -> MutexGuard<'_, Vec<Weak<WatchedRun>>> {
-        self.runs.lock().unwrap_or_else(PoisonError::into_inner)
+    fn find_running_call(&self) -> Option<u64> {
+        // SAFETY: the thread exists, and so do its variables.
+        unsafe { &*self.calls }.find_running_call()
+    }
+}
+
+/// Other systems get only the warning.
+#[cfg(not(target_os = "linux"))]
+struct ThreadHandle;
+
+#[cfg(not(target_os = "linux"))]
+impl ThreadHandle {
+    unsafe fn of_current_thread() -> Self {
+        ThreadHandle
+    }
+
+    fn read_processor_time(&self) -> Option<Duration> {
+        None
+    }
+
+    fn try_to_freeze(&self, _: impl FnOnce() -> bool) -> bool {
+        false
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Seed;
 
     #[test]
-    fn only_the_stuck_run_is_named_and_only_once() {
-        let watchdog = Watchdog::new(|_| {});
-        let [stuck, busy, finished] =
-            [1, 2, 3].map(|seed| watchdog.add_run(ForkedSeed::new(Seed(seed), &[])));
-        drop(finished);
+    fn only_a_silent_run_gets_a_warning_and_only_one() {
+        static WARNINGS: AtomicUsize = AtomicUsize::new(0);
+        let warn = |_: &str| _ = WARNINGS.fetch_add(1, Ordering::Relaxed);
 
-        let mut alarms = Vec::new();
-        for tick in 0..3 * MAX_SILENT_TICKS {
-            busy.report_progress();
-            alarms.extend(watchdog.tick().into_iter().map(|seed| (tick, seed)));
+        for (advances, may_wait, warnings) in
+            [(true, false, 0), (false, true, 0), (false, false, 1)]
+        {
+            let run = RunToWatch {
+                watchdog: Arc::new(Watchdog::new(warn).unwrap()),
+                activity: Arc::default(),
+                seed: ForkedSeed::default(),
+                max_memory_bytes: None,
+                may_wait,
+            };
+            // SAFETY: the value stays on this thread.
+            let mut watched = unsafe { WatchedRun::on_current_thread(run) };
+
+            for _ in 0..3 * MAX_SILENT_TICKS {
+                if advances {
+                    watched.run.activity.report_progress();
+                }
+                assert_eq!(watched.tick(), None);
+            }
+            assert_eq!(WARNINGS.load(Ordering::Relaxed), warnings);
         }
-
-        assert_eq!(alarms, [(MAX_SILENT_TICKS, stuck.seed.clone())]);
     }
 }

@@ -16,6 +16,7 @@ mod editions;
 mod embedded_scenarios;
 mod figures;
 mod guided;
+mod hangs;
 mod histories;
 mod histories_of_other_tools;
 mod history_evidence;

@@ -35,7 +35,7 @@ use crate::report::palette::{BAD, FAINT, HEADING, WARNING, style_text};
 use crate::report::wrap::wrap_text;
 use crate::run::{CaveatTally, Watcher, run_with_latency_parts};
 use crate::scenario::{Contestant, LocatedError, ProtocolSpec, Scenario};
-use crate::sweep::{Interrupted, count_available_threads, in_order};
+use crate::sweep::{HungSeed, Interrupted, MAX_HANGS, count_available_threads, in_order};
 use crate::workload::Rate;
 
 /// Compare protocols or settings on the same seeds, with confidence intervals
@@ -163,7 +163,9 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
 
     let load = measure_latency_under_load(args, &reader, &mut runs, session)?;
     let mut document = ComparisonReport::new(&runs.comparison, load);
-    document.complete = (runs.worst_code == ExitCode::Interrupted).then_some(false);
+    let is_cut_short =
+        runs.worst_code == ExitCode::Interrupted || runs.comparison.runs < args.seeds.count;
+    document.complete = is_cut_short.then_some(false);
 
     let folder = args.options.out.join(&runs.comparison.scenario);
     let answer = runs.state_result(&document.load);
@@ -207,9 +209,15 @@ struct ContestantRuns {
     failed_loads: Vec<(Vec<String>, ContestantRuns)>,
     /// If the clients of a contestant ignore the request rate, the load test skips this contestant.
     ignoring_rate: BTreeSet<String>,
+    /// The runs in which a handler never returned, each with the position of its contestant.
+    hangs: Vec<(usize, HungSeed)>,
 }
 
 impl ContestantRuns {
+    fn has_hangs(&self) -> bool {
+        !self.hangs.is_empty() || self.failed_loads.iter().any(|(_, load)| load.has_hangs())
+    }
+
     fn count(&self) -> u64 {
         self.comparison.contestants.len() as u64 * self.comparison.runs
     }
@@ -278,6 +286,7 @@ fn simulate_contestants(
         )?;
         let is_failure = matches!(run.code, ExitCode::Violation | ExitCode::Mismatch);
         let reason = is_failure.then(|| run.format_summary_line());
+        let hang = HungSeed::of_outcome(&run.outcome);
         let mistakes = std::mem::take(&mut run.outcome.mistakes);
         let caveats = std::mem::take(&mut run.outcome.private_mut().caveats);
 
@@ -286,16 +295,19 @@ fn simulate_contestants(
             run.code,
             mistakes,
             (seed, caveats),
+            hang,
         ))
     };
 
     let mut tallies: Vec<_> = contestants.iter().map(|_| CaveatTally::default()).collect();
+    let mut hangs = Vec::new();
     let mut observations = Vec::with_capacity(contestants.len());
     let threads = options
         .threads
         .map_or_else(count_available_threads, usize::from);
     let result = in_order(count, threads, work, |_, run: Result<_, Interrupted>| {
-        let (observation, code, mistakes, (seed, caveats)) = run?;
+        let (observation, code, mistakes, (seed, caveats), hang) = run?;
+        hangs.extend(hang.map(|hang| (observations.len(), hang)));
         tallies[observations.len()].add_run(&seed.into(), &caveats);
         fail_at_errors(&mistakes)?;
         if add_new_mistakes(&mut comparison.warnings, &mistakes) {
@@ -308,12 +320,17 @@ fn simulate_contestants(
         if observations.len() == contestants.len() {
             comparison.take(&observations);
             observations.clear();
+
+            if hangs.len() >= MAX_HANGS {
+                return Err(CommandError::Interrupted);
+            }
         }
         Ok(())
     });
 
     bar.finish_and_clear();
     match result {
+        Err(CommandError::Interrupted) if !interrupt.is_interrupted() => {}
         Err(CommandError::Interrupted) => worst_code = ExitCode::Interrupted,
         result => result?,
     }
@@ -336,6 +353,7 @@ fn simulate_contestants(
         cause_times,
         failed_loads: Vec::new(),
         ignoring_rate: BTreeSet::new(),
+        hangs,
     })
 }
 
@@ -435,7 +453,7 @@ fn measure_latency_under_load(
         };
 
         let Some(rate) = rate else { break };
-        if base.worst_code == ExitCode::Interrupted {
+        if base.worst_code == ExitCode::Interrupted || base.has_hangs() {
             break;
         }
 
@@ -456,7 +474,7 @@ fn measure_latency_under_load(
         last.retain(|result| !base.ignoring_rate.contains(&result.contestant));
 
         let results = &runs.comparison.contestants;
-        if results.iter().any(|results| results.failed > 0) {
+        if results.iter().any(|results| results.failed > 0) || runs.has_hangs() {
             base.failed_loads.push((set, runs));
         }
 
@@ -656,6 +674,7 @@ fn decide_verdict(
         ),
         ExitCode::Mismatch => (ExitCode::Mismatch, "not deterministic".to_owned()),
         _ if worse.is_some() => (ExitCode::Violation, worse.unwrap_or_default()),
+        _ if runs.has_hangs() => unknown("a handler does not return"),
         _ if is_incomplete => unknown(&format!(
             "{cut} of {} a run that was cut short",
             pluralize(count, "seed has", "seeds have")
@@ -701,6 +720,16 @@ fn format_failed_runs(
             text += &wrap_text(&format!("  {seed}  {reason}"), session.text_width());
             text += &format!("\n  {}\n", style_text(FAINT, replay));
         }
+    }
+
+    for (contestant, HungSeed { seed, reason }) in &runs.hangs {
+        let results = &comparison.contestants[*contestant];
+        let (named, set) = select_contestant_for_replay(args, set, runs, results);
+        let replay = format_replay_command(&named, &set, seed, None, &args.options.out);
+
+        let line = format!("{}, seed {seed}: {reason}", shorten_text(&results.name));
+        text += &format!("\n{}", wrap_text(&line, session.text_width()));
+        text += &format!("\n  {}\n", style_text(FAINT, replay));
     }
 
     let excluded = comparison.runs - comparison.seeds.len() as u64;

@@ -28,8 +28,8 @@ use crate::report::{FileBatch, FileError};
 use crate::run::Outcome;
 use crate::scenario::{ProtocolSpec, Scenario};
 use crate::sweep::{
-    Guide, Interrupted, MAX_UNDELIVERED, RegressionSeed, Stopwatch, count_available_threads,
-    in_batches, keep_memory_between_runs,
+    Guide, Interrupted, MAX_HANGS, MAX_UNDELIVERED, RegressionSeed, Stopwatch,
+    count_available_threads, in_batches, keep_memory_between_runs,
 };
 
 /// A longer sweep shows each new kind of failure at once. In a shorter one, the report comes soon
@@ -565,6 +565,7 @@ fn run_all_seeds(
     let count = first.len() as u64 + plan.seeds.count * turns;
 
     let mut failed = 0;
+    let mut hangs = 0;
     let mut has_unannounced_failure = false;
     let mut has_reported_memory_limit = false;
     let deliver = |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
@@ -605,7 +606,8 @@ fn run_all_seeds(
         }
 
         let record = progress::create_run_record(&execution);
-        failed += u64::from(record.ending.is_failure());
+        failed += u64::from(record.ending.is_failure() || record.has_hung());
+        hangs += usize::from(record.has_hung());
         bar.inc(1);
         bar.set_message(format_progress(plan, failed, watch));
 
@@ -631,6 +633,13 @@ fn run_all_seeds(
         if plan.max_failures.is_some_and(|max| failed >= max) {
             return Err(SweepEarlyStop {
                 reason: Some(StopReason::MaxFailures),
+                failure: None,
+            });
+        }
+
+        if hangs >= MAX_HANGS {
+            return Err(SweepEarlyStop {
+                reason: Some(StopReason::Hangs),
                 failure: None,
             });
         }

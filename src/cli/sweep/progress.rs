@@ -25,7 +25,7 @@ use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::run::CaveatTally;
 use crate::scenario::LocatedError;
 use crate::sweep::{
-    Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, Record, Statistics,
+    Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, HungSeed, Record, Statistics,
     SweepSummary, UnusedFeature,
 };
 
@@ -91,6 +91,8 @@ pub(crate) struct ScenarioSweep<'a> {
     first_failures: Vec<FirstFailure>,
     /// The number of `first_failures` that stderr has shown during the sweep.
     announced_failures: usize,
+    /// The runs in which a handler never returned, including those of regression seeds.
+    hangs: BTreeMap<ForkedSeed, HungSeed>,
 }
 
 #[derive(Default)]
@@ -164,6 +166,7 @@ pub(crate) enum StopReason {
     OutputClosed,
     Failed,
     MaxFailures,
+    Hangs,
     ShardsMissing,
 }
 
@@ -230,18 +233,26 @@ impl<'a> ScenarioSweep<'a> {
             cause_times: BTreeMap::new(),
             first_failures: Vec::new(),
             announced_failures: 0,
+            hangs: BTreeMap::new(),
         }
     }
 
     /// Returns the number of similar failures, including this failure, or 0 if the run passed.
     pub(crate) fn add_regression_run(&mut self, record: &Record, has_other_digest: bool) -> u64 {
         self.mark_earlier_folder(record);
+        self.keep_hang(record);
         self.changed_regressions += u64::from(has_other_digest);
         if record.ending == Ending::Failed {
             self.failed_outside_table.insert(record.forked_seed());
         }
 
         self.regressions.add_run(record)
+    }
+
+    fn keep_hang(&mut self, record: &Record) {
+        if let Some(hang) = HungSeed::of_record(record) {
+            self.hangs.insert(record.forked_seed(), hang);
+        }
     }
 
     fn mark_earlier_folder(&mut self, record: &Record) {
@@ -260,6 +271,7 @@ impl<'a> ScenarioSweep<'a> {
     /// runs of regression seeds must be added first.
     pub(crate) fn add_run(&mut self, record: &Record) -> u64 {
         self.mark_earlier_folder(record);
+        self.keep_hang(record);
         if record.ending == Ending::Failed {
             self.failed_outside_table.remove(&record.forked_seed());
         }
@@ -613,6 +625,7 @@ impl<'a> ScenarioSweep<'a> {
             inapplicable_faults,
             failed_regression_seeds: failed_regressions.map(ToString::to_string).collect(),
             warnings: self.warnings.iter().map(convert_warning_to_json).collect(),
+            hangs: self.hangs.values().cloned().collect(),
             guided: self.plan.is_guided,
         };
 
@@ -706,7 +719,11 @@ impl<'a> ScenarioSweep<'a> {
 
         if invalid > 0 || !self.failed_outside_table.is_empty() {
             Verdict::Invalid
-        } else if self.seeds.runs == 0 || lacks_coverage || has_too_many_unknown {
+        } else if self.seeds.runs == 0
+            || lacks_coverage
+            || has_too_many_unknown
+            || !self.hangs.is_empty()
+        {
             Verdict::Unknown
         } else {
             Verdict::Valid
@@ -771,13 +788,16 @@ impl<'a> ScenarioSweep<'a> {
 
         if is_quiet {
             text.write_all(self.missing_shards.as_bytes())?;
+            self.write_hangs(width, text)?;
             self.write_quiet_summary(text)?;
         } else if self.verbose {
             self.write_sweep_statistics(text)?;
+            self.write_hangs(width, text)?;
             self.print_speed_and_warnings(seconds, width, text)?;
             session.write_closing_sentence(&self.format_summary_line())?;
         } else {
             self.write_answer(width, text)?;
+            self.write_hangs(width, text)?;
             self.write_evidence(width, text)?;
             self.print_speed_and_warnings(seconds, width, text)?;
         }
@@ -822,6 +842,19 @@ impl<'a> ScenarioSweep<'a> {
             writeln!(text)?;
         }
         Ok(())
+    }
+
+    fn write_hangs(&self, width: usize, text: &mut dyn io::Write) -> io::Result<()> {
+        for (seed, hang) in &self.hangs {
+            let reason = wrap_last_column(&format!("seed {seed}  "), &hang.reason, width);
+            writeln!(text, "{reason}\n  {}\n", self.format_replay_command(seed))?;
+        }
+        Ok(())
+    }
+
+    fn describe_hangs(&self) -> Option<String> {
+        let seeds = pluralize(self.hangs.len(), "seed", "seeds");
+        (!self.hangs.is_empty()).then(|| format!("a handler does not return in {seeds}"))
     }
 
     /// "No violation" counts only with the work and the faults that the runs had.
@@ -1193,6 +1226,7 @@ impl<'a> ScenarioSweep<'a> {
             StopReason::OutputClosed => "the output was closed after",
             StopReason::Failed => "given up after",
             StopReason::MaxFailures => "ended by --max-failures after",
+            StopReason::Hangs => "ended by endless handlers after",
             StopReason::ShardsMissing => "shards are missing: these are",
         };
 
@@ -1215,13 +1249,12 @@ impl<'a> ScenarioSweep<'a> {
             None
         };
 
-        // If shards are missing, or if the reader of stdout closed the pipe, some seeds have not
-        // run and may fail.
+        // The seeds that have not run, and the rest of a run that hangs, may still fail.
         let lacks_seeds = matches!(
             cause,
-            Some(StopReason::ShardsMissing | StopReason::OutputClosed)
+            Some(StopReason::ShardsMissing | StopReason::OutputClosed | StopReason::Hangs)
         );
-        let is_open = lacks_seeds && self.seeds.failures == 0;
+        let is_open = (lacks_seeds || !self.hangs.is_empty()) && self.seeds.failures == 0;
         let verdict = if is_open {
             Verdict::Unknown
         } else {
@@ -1252,6 +1285,9 @@ impl<'a> ScenarioSweep<'a> {
         } else {
             self.describe_verdict(verdict, is_met, is_open) + &self.describe_verdict_details(is_met)
         };
+        if let Some(hangs) = self.describe_hangs() {
+            text += &format!("; {hangs}");
+        }
         if let Some(stop) = stop {
             text += &format!("; {stop}");
         }
