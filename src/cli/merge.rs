@@ -8,7 +8,8 @@ use clap::Args;
 
 use super::run_options::RunOptions;
 use super::sweep::{
-    ScenarioSweep, StopReason, SweepPlan, SweepScenario, SweepTable, has_short_report,
+    BaselineOptions, ScenarioSweep, StopReason, SweepPlan, SweepScenario, SweepTable,
+    has_short_report,
 };
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::base::pluralize;
@@ -32,6 +33,8 @@ pub(super) struct MergeArguments {
     /// Exit with 3 unless each kind of fault took effect in at least 5 % of the runs
     #[arg(long)]
     require_coverage: bool,
+    #[command(flatten)]
+    baseline: BaselineOptions,
     /// Write results to DIR/SCENARIO/
     #[arg(long, value_name = "DIR", default_value = results_folder::DEFAULT)]
     out: PathBuf,
@@ -138,13 +141,23 @@ fn merge_shards_of_sweep(
     let scenario = scenario_file::load_scenario(session.protocols, &header.named, &header.set)?;
     let named = header.named.clone();
     let folder = results_folder::prepare_results_folder(&args.out, &scenario, session);
-    let subject = SweepScenario {
+    let mut subject = SweepScenario {
         named,
         scenario,
         folder,
         regressions: None,
         why_no_regressions: None,
+        baseline: None,
     };
+
+    subject.baseline = args.baseline.load(&subject, header.seeds)?;
+    if header.is_guided && subject.baseline.is_some() {
+        return Err(
+            "`--baseline` needs the shards of a sweep without `--guided`"
+                .to_owned()
+                .into(),
+        );
+    }
 
     let options = RunOptions {
         set: header.set.clone(),

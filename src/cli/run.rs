@@ -66,6 +66,7 @@ pub(super) fn run_loaded_scenario(
         folder,
         regressions: None,
         why_no_regressions: None,
+        baseline: None,
     };
 
     let plan = SweepPlan::new(&args.options, vec![subject], seeds, args.require_coverage);

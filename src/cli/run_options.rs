@@ -32,3 +32,18 @@ pub(super) struct RunOptions {
 pub(super) fn parse_simulated_time(text: &str) -> Result<SimTime, String> {
     parse_duration(text).map(|since| SimTime::ZERO + since)
 }
+
+pub(super) fn parse_percentage(text: &str) -> Result<f64, String> {
+    let (number, unit) = text
+        .strip_suffix('%')
+        .map_or((text, 1.0), |number| (number, 0.01));
+    let share = number
+        .trim()
+        .parse::<f64>()
+        .ok()
+        .filter(|share| *share >= 0.0 && share.is_finite());
+
+    share
+        .map(|share| share * unit)
+        .ok_or_else(|| "expected a share such as 5% or 0.05".to_owned())
+}

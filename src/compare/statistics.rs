@@ -256,6 +256,18 @@ fn calculate_t_quantile(degrees: f64) -> f64 {
         .fold(0.0, |sum, term| (sum + term) / degrees)
 }
 
+/// Returns the chance that a fair coin shows heads at least `heads` times in `heads + tails` tosses.
+/// This is the p-value of the one-sided sign test.
+pub(crate) fn calculate_sign_test(heads: u64, tails: u64) -> f64 {
+    let tosses = heads + tails;
+    let ln_factorial = |count: u64| libm::lgamma(count as f64 + 1.0);
+
+    // Logarithms keep the terms within the range of a float.
+    let common = ln_factorial(tosses) - tosses as f64 * std::f64::consts::LN_2;
+    let chance = |count| libm::exp(common - ln_factorial(count) - ln_factorial(tosses - count));
+    (0..=tails).map(chance).sum::<f64>().min(1.0)
+}
+
 /// Says which values of a measure are better.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BetterDirection {
@@ -442,6 +454,18 @@ mod tests {
         };
 
         (0..tries).filter(contains_truth).count()
+    }
+
+    #[test]
+    fn sign_test_has_the_tails_of_the_binomial_distribution() {
+        for (heads, tails, expected) in [
+            (0, 0, 1.0),
+            (0, 7, 1.0),
+            (8, 2, 56.0 / 1024.0),
+            (50_001, 50_000, 0.5),
+        ] {
+            assert!((calculate_sign_test(heads, tails) - expected).abs() < 1e-8);
+        }
     }
 
     #[test]

@@ -33,6 +33,10 @@ const FAILURE_COLUMNS: [&str; 2] = ["failure_kind", "violation_ns"];
 /// The names of a protocol's counters are known only after its runs, so a row has one cell for all
 /// of them. The cell is a JSON list of names and values.
 const COUNTERS_COLUMN: &str = "protocol_counters";
+const LATENCY_COLUMNS: [&str; 2] = ["latency_p50_ms", "latency_p99_ms"];
+/// So many figures of the last block are older than the latencies. Later ones follow them.
+const FIGURES_BEFORE_LATENCIES: usize = 19;
+const NS_PER_MS: u64 = 1_000_000;
 
 /// The results of one run, as a row of `sweep.csv` or of a shard stores them.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -73,6 +77,8 @@ pub struct Record {
     /// The simulated time of the violation, if its check knows one.
     pub violation_time: Option<SimTime>,
     pub(crate) figures: RunFigures,
+    /// In the order of `LATENCY_COLUMNS`.
+    latencies_ns: [Option<u64>; 2],
 }
 
 choices! {
@@ -131,7 +137,15 @@ impl Record {
             failure_kind,
             violation_time: outcome.violation().and_then(|check| check.at),
             figures: RunFigures::new(outcome),
+            latencies_ns: [results.latency_ms.p50, results.latency_ms.p99]
+                .map(|ms| Some((ms? * NS_PER_MS as f64).round() as u64)),
         }
+    }
+
+    /// Returns the median and the 99th percentile of the successful operations.
+    pub(crate) fn read_latencies_ms(&self) -> [Option<f64>; 2] {
+        self.latencies_ns
+            .map(|ns| Some(ns? as f64 / NS_PER_MS as f64))
     }
 
     /// Returns the seed and its forks, which together reproduce the run.
@@ -169,7 +183,7 @@ impl Record {
 
         let current = Self::format_table_heading();
         let mut known = current.as_str();
-        for missing in 0..=ColumnBlock::AfterCounters.figures().count() {
+        for missing in 0..=count_last_columns() {
             if known == heading {
                 return Some(",".repeat(missing));
             }
@@ -191,7 +205,12 @@ impl Record {
         names.extend(FAILURE_COLUMNS.map(str::to_owned));
         names.extend(RunFigures::list_column_names(ColumnBlock::BeforeCounters));
         names.extend(counter_columns);
-        names.extend(RunFigures::list_column_names(ColumnBlock::AfterCounters));
+
+        let figures = RunFigures::list_column_names(ColumnBlock::AfterCounters);
+        names.extend(insert_latencies(
+            figures,
+            LATENCY_COLUMNS.map(str::to_owned),
+        ));
         names.join(",")
     }
 
@@ -268,15 +287,17 @@ impl Record {
 
         self.append_figures(&mut row, ColumnBlock::BeforeCounters);
         row += counters;
-        self.append_figures(&mut row, ColumnBlock::AfterCounters);
+
+        let figures = self.figures.format_cells(ColumnBlock::AfterCounters);
+        append_cells(
+            &mut row,
+            &insert_latencies(figures, self.latencies_ns.map(format_latency)),
+        );
         row
     }
 
     fn append_figures(&self, row: &mut String, block: ColumnBlock) {
-        for cell in self.figures.format_cells(block) {
-            row.push(',');
-            row.push_str(&encode_cell(&cell));
-        }
+        append_cells(row, &self.figures.format_cells(block));
     }
 
     /// Reads a row of this or an earlier release. A row of `sweep.csv` does not name the counters
@@ -298,14 +319,13 @@ impl Record {
 
         // A row of an earlier release ends with counters, which lack the decimals of a duration.
         let mut rest: Vec<&str> = cells.collect();
-        let block = ColumnBlock::AfterCounters;
-        if let Some(first) = rest.len().checked_sub(block.figures().count())
-            && let Some(figures) = record
-                .figures
-                .with_cells(block, &mut rest[first..].iter().copied())
-        {
-            record.figures = figures;
-            rest.truncate(first);
+        for count in (FIGURES_BEFORE_LATENCIES..=count_last_columns()).rev() {
+            if let Some(first) = rest.len().checked_sub(count)
+                && record.parse_last_columns(&rest[first..]).is_some()
+            {
+                rest.truncate(first);
+                break;
+            }
         }
 
         if let Some(counters) = rest.first()
@@ -314,6 +334,22 @@ impl Record {
             record.figures.protocol_counters = serde_json::from_str(counters).ok()?;
         }
         Some(record)
+    }
+
+    /// `cells` follow the counters, and can lack the latest columns. An error changes nothing.
+    fn parse_last_columns(&mut self, cells: &[&str]) -> Option<()> {
+        let mut cells = cells.to_vec();
+        cells.resize(count_last_columns(), "");
+
+        let [p50, p99] =
+            LATENCY_COLUMNS.map(|_| parse_latency(cells.remove(FIGURES_BEFORE_LATENCIES)));
+        let latencies_ns = [p50?, p99?];
+
+        self.figures = self
+            .figures
+            .with_cells(ColumnBlock::AfterCounters, &mut cells.into_iter())?;
+        self.latencies_ns = latencies_ns;
+        Some(())
     }
 
     fn parse_earlier_columns<'a>(cells: &mut impl Iterator<Item = &'a str>) -> Option<Self> {
@@ -364,6 +400,7 @@ impl Record {
             reason: cells.next()?.to_owned(),
             failure_kind: String::new(),
             violation_time: None,
+            latencies_ns: [None; 2],
             figures: RunFigures::default().with_cells(ColumnBlock::Measures, cells)?,
         })
     }
@@ -399,6 +436,39 @@ fn name_kind_without_cause(failing_check: &str, ending: Ending, verdict: Verdict
         Ending::Differs => ending.to_string(),
         Ending::Failed if failing_check.is_empty() => format!("unexpected/{verdict}"),
         _ => failing_check.to_owned(),
+    }
+}
+
+/// Counts the columns after the counters of the protocol.
+fn count_last_columns() -> usize {
+    ColumnBlock::AfterCounters.figures().count() + LATENCY_COLUMNS.len()
+}
+
+fn insert_latencies(mut figures: Vec<String>, latencies: [String; 2]) -> Vec<String> {
+    figures.splice(
+        FIGURES_BEFORE_LATENCIES..FIGURES_BEFORE_LATENCIES,
+        latencies,
+    );
+    figures
+}
+
+fn append_cells(row: &mut String, cells: &[String]) {
+    for cell in cells {
+        row.push(',');
+        row.push_str(&encode_cell(cell));
+    }
+}
+
+fn format_latency(ns: Option<u64>) -> String {
+    ns.map_or(String::new(), |ns| {
+        format!("{}.{:06}", ns / NS_PER_MS, ns % NS_PER_MS)
+    })
+}
+
+fn parse_latency(cell: &str) -> Option<Option<u64>> {
+    match cell.split_once('.') {
+        Some((ms, decimals)) if decimals.len() == 6 => parse_number(&format!("{ms}{decimals}")),
+        _ => cell.is_empty().then_some(None),
     }
 }
 
@@ -529,6 +599,7 @@ mod tests {
             reason: reason.replace(['\n', '\r'], " "),
             failure_kind: "election-safety/two-leaders".to_owned(),
             violation_time: numbers.get(2).copied().map(SimTime::from_ns),
+            latencies_ns: [numbers.get(3).copied(), Some(next())],
             figures: RunFigures {
                 values: FIGURES
                     .iter()

@@ -30,6 +30,8 @@ pub(crate) struct SweepSummary {
     pub(crate) warnings: Vec<Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) hangs: Vec<HungSeed>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) baseline: Option<Value>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) guided: bool,
 }

@@ -39,6 +39,7 @@ mod run;
 mod scenarios;
 mod shrink;
 mod sweep;
+mod sweep_baseline;
 mod sweep_files;
 mod terminal;
 mod timeline;

@@ -16,7 +16,7 @@ use self::varied_key::VariedKey;
 use super::execution::{FinishedRun, Verification, repeat_and_find_cause_time};
 use super::output::format_replay_command;
 use super::progress_bar::create_progress_bar;
-use super::run_options::{RunOptions, SeedRange};
+use super::run_options::{RunOptions, SeedRange, parse_percentage};
 use super::scenario_file::split_contestant_name;
 use super::sweep::has_short_report;
 use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
@@ -90,21 +90,6 @@ impl CompareArguments {
         const DEFAULT_SPLIT_SEEDS: u64 = 5;
         self.latency_parts.unwrap_or(DEFAULT_SPLIT_SEEDS)
     }
-}
-
-fn parse_percentage(text: &str) -> Result<f64, String> {
-    let (number, unit) = text
-        .strip_suffix('%')
-        .map_or((text, 1.0), |number| (number, 0.01));
-    let share = number
-        .trim()
-        .parse::<f64>()
-        .ok()
-        .filter(|share| *share >= 0.0 && share.is_finite());
-
-    share
-        .map(|share| share * unit)
-        .ok_or_else(|| "expected a share such as 5% or 0.05".to_owned())
 }
 
 fn parse_number_of_seeds(text: &str) -> Result<u64, String> {

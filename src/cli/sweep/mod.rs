@@ -1,9 +1,13 @@
 //! `atropos sweep`: runs scenarios with many seeds. `run --seeds` and `merge` also use this module.
 
+mod baseline;
+mod cost_changes;
+mod costs;
 mod first_failures;
 mod progress;
 mod table;
 
+pub(super) use baseline::{Baseline, BaselineOptions};
 pub(super) use progress::{MIN_VALID, ScenarioSweep, StopReason, create_run_record};
 pub(super) use table::SweepTable;
 
@@ -43,6 +47,7 @@ Examples:
   atropos sweep raft/storm --seeds 0..1000
   atropos sweep scenarios/raft --for 10m
   atropos sweep deep/raft --for 10m
+  atropos sweep deep/raft --baseline before
   atropos sweep raft/storm --seeds 0..100000 --shard 3/7
   atropos merge results")]
 pub(super) struct SweepArguments {
@@ -57,10 +62,10 @@ pub(super) struct SweepArguments {
     time: Option<SimTime>,
     /// Continue earlier runs from rare protocol states with new seeds. On average, this finds bugs
     /// no sooner
-    #[arg(long)]
+    #[arg(long, conflicts_with = "baseline")]
     guided: bool,
     /// Run shard K of N, counted from 0; `atropos merge` combines the results
-    #[arg(long, value_name = "K/N", conflicts_with_all = ["time", "max_failures", "require_coverage"])]
+    #[arg(long, value_name = "K/N", conflicts_with_all = ["time", "max_failures", "require_coverage", "baseline"])]
     shard: Option<String>,
     /// Stop after N failures
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
@@ -73,6 +78,8 @@ pub(super) struct SweepArguments {
     /// [default: regressions/ in the folder scenarios/, or beside the scenario file]
     #[arg(long, value_name = "DIR", conflicts_with = "set")]
     regressions: Option<PathBuf>,
+    #[command(flatten)]
+    baseline: BaselineOptions,
     #[command(flatten)]
     pub(super) options: RunOptions,
 }
@@ -95,7 +102,11 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
     }
 
     let seeds = shard.map_or(all, |shard| all.select_seeds_of_shard(shard, args.guided));
-    let scenarios = load_sweep_scenarios(args, session)?;
+    let mut scenarios = load_sweep_scenarios(args, session)?;
+    for subject in &mut scenarios {
+        subject.baseline = args.baseline.load(subject, seeds)?;
+    }
+
     session.interrupt.listen_for_signals()?;
 
     let plan = SweepPlan {
@@ -163,6 +174,7 @@ fn load_sweep_scenarios(
                     folder,
                     regressions,
                     why_no_regressions,
+                    baseline: None,
                 });
             }
         }
@@ -230,6 +242,7 @@ pub(super) struct SweepScenario {
     pub(super) regressions: Option<PathBuf>,
     /// It is `Some` only if `regressions` is `None`.
     pub(super) why_no_regressions: Option<&'static str>,
+    pub(super) baseline: Option<Baseline>,
 }
 
 /// If the time limit ended the sweep, `reason` and `failure` are `None`.
@@ -351,7 +364,13 @@ fn finish_sweep(
 
     session.exit_code = ExitCode::Success;
     let failed = sweeps.iter().filter(|sweep| !has_passed(sweep)).count() as u64;
-    let printed = print_reports(&sweeps, seconds, session);
+    let mut printed = print_reports(&sweeps, seconds, session);
+
+    for (sweep, subject) in sweeps.iter().zip(&plan.scenarios) {
+        if plan.options.json && subject.baseline.is_some() {
+            printed = printed.and_then(|()| session.write_json(&sweep.summary()));
+        }
+    }
 
     match failure {
         None => printed?,

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
+use super::cost_changes::{CostChanges, CostComparison};
 use super::first_failures::{FirstFailure, label_seed, shorten_kind_name};
 use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable, has_short_report};
@@ -93,6 +94,8 @@ pub(crate) struct ScenarioSweep<'a> {
     announced_failures: usize,
     /// The runs in which a handler never returned, including those of regression seeds.
     hangs: BTreeMap<ForkedSeed, HungSeed>,
+    /// `None` without `--baseline`.
+    costs: Option<CostComparison<'a>>,
 }
 
 #[derive(Default)]
@@ -234,6 +237,7 @@ impl<'a> ScenarioSweep<'a> {
             first_failures: Vec::new(),
             announced_failures: 0,
             hangs: BTreeMap::new(),
+            costs: subject.baseline.as_ref().map(CostComparison::new),
         }
     }
 
@@ -274,6 +278,10 @@ impl<'a> ScenarioSweep<'a> {
         self.keep_hang(record);
         if record.ending == Ending::Failed {
             self.failed_outside_table.remove(&record.forked_seed());
+        }
+
+        if let Some(costs) = &mut self.costs {
+            costs.add_run(record);
         }
 
         self.add_verdict_and_counters(record);
@@ -626,6 +634,7 @@ impl<'a> ScenarioSweep<'a> {
             failed_regression_seeds: failed_regressions.map(ToString::to_string).collect(),
             warnings: self.warnings.iter().map(convert_warning_to_json).collect(),
             hangs: self.hangs.values().cloned().collect(),
+            baseline: self.judge_costs().map(|changes| json!(changes)),
             guided: self.plan.is_guided,
         };
 
@@ -789,15 +798,18 @@ impl<'a> ScenarioSweep<'a> {
         if is_quiet {
             text.write_all(self.missing_shards.as_bytes())?;
             self.write_hangs(width, text)?;
+            self.write_cost_changes(width, text)?;
             self.write_quiet_summary(text)?;
         } else if self.verbose {
             self.write_sweep_statistics(text)?;
             self.write_hangs(width, text)?;
+            self.write_cost_changes(width, text)?;
             self.print_speed_and_warnings(seconds, width, text)?;
             session.write_closing_sentence(&self.format_summary_line())?;
         } else {
             self.write_answer(width, text)?;
             self.write_hangs(width, text)?;
+            self.write_cost_changes(width, text)?;
             self.write_evidence(width, text)?;
             self.print_speed_and_warnings(seconds, width, text)?;
         }
@@ -819,7 +831,16 @@ impl<'a> ScenarioSweep<'a> {
             sentence += "Inconclusive. ";
         }
 
-        sentence += &self.state_result();
+        // A violation matters most, but "no violation" must not hide a hang or a regression.
+        let costs = self.judge_costs().map(|changes| changes.state_result());
+        let mut notes = [self.describe_hangs(), costs];
+        let first = if self.has_failures() {
+            None
+        } else {
+            notes.iter_mut().find_map(Option::take)
+        };
+
+        sentence += &surround_verdict(first.as_deref(), &self.state_result(), &notes);
         writeln!(
             text,
             "{}\n",
@@ -855,6 +876,19 @@ impl<'a> ScenarioSweep<'a> {
     fn describe_hangs(&self) -> Option<String> {
         let seeds = pluralize(self.hangs.len(), "seed", "seeds");
         (!self.hangs.is_empty()).then(|| format!("a handler does not return in {seeds}"))
+    }
+
+    fn judge_costs(&self) -> Option<CostChanges> {
+        self.costs.as_ref().map(CostComparison::judge)
+    }
+
+    fn write_cost_changes(&self, width: usize, text: &mut dyn io::Write) -> io::Result<()> {
+        let Some(changes) = self.judge_costs() else {
+            return Ok(());
+        };
+
+        let details = changes.format_details(width, |seed| self.format_replay_command(seed));
+        text.write_all(details.as_bytes())
     }
 
     /// "No violation" counts only with the work and the faults that the runs had.
@@ -1267,7 +1301,7 @@ impl<'a> ScenarioSweep<'a> {
         };
 
         let mismatches = self.seeds.mismatches + self.regressions.mismatches;
-        let code = if cause == Some(StopReason::Interrupted) {
+        let mut code = if cause == Some(StopReason::Interrupted) {
             ExitCode::Interrupted
         } else if mismatches > 0 {
             ExitCode::Mismatch
@@ -1287,6 +1321,10 @@ impl<'a> ScenarioSweep<'a> {
         };
         if let Some(hangs) = self.describe_hangs() {
             text += &format!("; {hangs}");
+        }
+        if let Some(changes) = self.judge_costs() {
+            code = code.choose_worse_exit_code(changes.exit_code());
+            text += &format!("; {}", changes.state_result());
         }
         if let Some(stop) = stop {
             text += &format!("; {stop}");

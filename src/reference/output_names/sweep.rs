@@ -63,6 +63,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["not_reported"];
             /// one column for each [counter of the protocol](results.md#counters-of-a-protocol)
             ["protocol_counters_…"];
+            /// the latency of the successful operations; empty without one
+            ["latency_p50_ms", "latency_p99_ms"];
         },
     },
     OutputTable {
@@ -94,6 +96,10 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// the failed regression seeds that have no row in `sweep.csv`; absent if there are
             /// none
             ["failed_regression_seeds"];
+            /// the runs with an [endless handler](#endless-handlers); absent if there are none
+            ["hangs": "seed", "reason"];
+            /// the comparison with a [baseline](#baselines); absent without one
+            ["baseline"];
             /// simulated time of all runs together
             ["sim_seconds"];
             /// groups of failures of one kind: its name, the reason of the first failure, the
