@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Measures the deep search on bugs that nobody chose: random mutations of two protocols.
+"""Measures the deep search on bugs that nobody chose: random mutations of four protocols.
 
 `draw` prints a random sample of all mutations. `run` builds a scratch copy in which a switch turns
 on one mutation of such a sample, searches for each, and prints the sample with its results.
-`verify` only checks that the source still has the code of a sample.
+It also compares the costs of each survivor with those of the unmutated code (`sweep --baseline`).
+`verify` only checks that the source still has the code of a sample, and `check` that it compiles.
 The script needs `pip install -r benches/mutants-requirements.txt`.
 """
 
@@ -15,37 +16,57 @@ import random
 import re
 import resource
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
-import time
+import threading
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import tree_sitter_rust
 from tree_sitter import Language, Node, Parser
 
 ROOT = Path(__file__).resolve().parent.parent
+SCRATCH = ROOT / "target/mutants"
 HANDLERS = {
-    "raft": ["election", "log", "membership", "node", "reads", "replication"],
+    "raft": ["election", "forwarding", "log", "membership", "node", "reads", "replication"],
+    "multi_paxos": ["acceptor", "leader", "membership", "node", "reads", "replica"],
+    "primary_secondary": [
+        "admin",
+        "connected",
+        "log",
+        "node",
+        "primary",
+        "reads",
+        "replica",
+        "secondary",
+        "supervisor",
+    ],
     "two_phase_commit": ["coordinator", "ledger", "locks", "log", "node", "participant", "server"],
 }
 
-# These functions and calls inform the simulator, or belong to a planted bug.
+# These functions and calls inform the simulator, read a scenario, or belong to a planted bug.
 REPORTING_FUNCTIONS = re.compile(
-    r"describe.*|emit_.*|find_surviving.*|has_(private_)?bug|abstract_state|add_writes_to"
+    r"describe.*|emit_.*|find_surviving.*|has_(private_|planted_)?bug|abstract_state|add_writes_to"
     r"|can_win_election|digest|electorates|fmt|has_majorities|hash|kind|leads|lease_end"
     r"|list_open_work|quorums|required_majorities|send_log_as_if_complete|size|takes_part"
     r"|observe_.*|report|voter_sets|waits_for"
+    r"|assert_.*|count_extra_bytes|create_assignment_event|failover_quorums|find_(command_)?problem"
+    r"|find_primary_quorum|from_settings|has_monitors|parse|replica_values|reserve|wrap_observation"
+    r"|read_stored_assignment|report_moment.*|resume|waits_for_handover"
 )
 REPORTING_CALLS = re.compile(
     r"Bug::|Event::|has_monitors|_moment\(|moments::|emit_|(refuse|abandon)_command"
     r"|report_command_timeout|(await|report)_commit\(|lineage|observe_|last_leader|\.reserve\("
+    r"|\.(observe|report|report_moment_now|resume)\(|\.origin(\.wait)? ="
+    r"|\.assert_|cold_path"
 )
-PLANTED_BRANCH = re.compile(r"[\w.]+has_(private_)?bug\([\w:]+\)")
+SKIPPED_BRANCH = re.compile(r"[\w.]+has_((private_|planted_)?bug\([\w:]+|monitors\()\)")
 
 OPERATORS = {
     "==": ["!="],
@@ -77,8 +98,11 @@ fn mutant(number: usize) -> bool {
 # No seed from here on was used to tune the search.
 FIRST_SEED = 9_000_000_000
 MAX_MEMORY_BYTES = 8 << 30
+# After its limit, a search may still have to recognize an endless handler.
+GRACE_SECONDS = 15
+USAGE_ERROR = 2
 IDENTITY = ["file", "function", "code", "change", "occurrence"]
-RESULTS = ["result", "check", "seeds", "changed_runs", "cpu_seconds"]
+RESULTS = ["result", "check", "seeds", "changed_runs", "cpu_seconds", "worse_costs"]
 
 
 @dataclass
@@ -91,12 +115,21 @@ class Mutation:
 
 
 @dataclass
-class Search:
-    """`runs` has the digest and the violated check of each seed."""
+class Run:
+    """`check` is the violated check, and `endless_handler` the one that did not return."""
 
-    runs: list[tuple[str, str]]
+    digest: str
+    check: str
+    endless_handler: str
+
+
+@dataclass
+class Search:
+    """`worse_costs` is None if the sweep has not finished a comparison with a baseline."""
+
+    runs: list[Run]
     is_reached: bool
-    hangs: bool
+    worse_costs: str | None
     cpu_seconds: float
 
 
@@ -134,9 +167,9 @@ def walk(node: Node, function: str) -> Iterator[tuple[Node, str]]:
     if function:
         yield node, function
 
-    is_planted = PLANTED_BRANCH.fullmatch(text_of(node.child_by_field_name("condition")))
+    is_skipped = SKIPPED_BRANCH.fullmatch(text_of(node.child_by_field_name("condition")))
     for child in node.children:
-        if child.type != "mod_item" and not (is_planted and child.type == "block"):
+        if child.type != "mod_item" and not (is_skipped and child.type == "block"):
             yield from walk(child, function)
 
 
@@ -169,75 +202,126 @@ def insert_switches(source: bytes, mutations: dict[int, Mutation]) -> bytes:
     return source
 
 
-def build(mutations: dict[int, Mutation], scratch: Path) -> Path:
-    ignored = shutil.ignore_patterns(".git", "target", "node_modules")
-    shutil.copytree(ROOT, scratch, ignore=ignored, dirs_exist_ok=True)
+def compile_copy(mutations: dict[int, Mutation], scratch: Path, action: list[str]) -> None:
+    library = ROOT / "src/lib.rs"
+    changed = {library: b"#![allow(warnings)]\n" + library.read_bytes() + SWITCH.encode()}
 
     for file in {mutation.identity[0] for mutation in mutations.values()}:
         own = {number: one for number, one in mutations.items() if one.identity[0] == file}
-        path = scratch / "src/protocols" / file
-        path.write_bytes(insert_switches(path.read_bytes(), own))
+        path = ROOT / "src/protocols" / file
+        changed[path] = insert_switches(path.read_bytes(), own)
 
-    library = scratch / "src/lib.rs"
-    library.write_text("#![allow(warnings)]\n" + library.read_text() + SWITCH)
+    def copy_if_different(source: str, target: str) -> None:
+        """An equal file keeps its time, so a second search of a sample needs no second build."""
+        content = changed.get(Path(source)) or Path(source).read_bytes()
+        if not Path(target).exists() or Path(target).read_bytes() != content:
+            Path(target).write_bytes(content)
 
-    command = ["cargo", "build", "--quiet", "--release", "--target-dir", "target"]
-    command += ["--no-default-features", "--features", "two-phase-commit"]
+    ignored = shutil.ignore_patterns(".git", "target", "node_modules")
+    shutil.copytree(
+        ROOT, scratch, ignore=ignored, copy_function=copy_if_different, dirs_exist_ok=True
+    )
+
+    features = ",".join(folder.replace("_", "-") for folder in HANDLERS)
+    command = ["cargo", *action, "--quiet", "--target-dir", "target"]
+    command += ["--no-default-features", "--features", features]
     subprocess.run(command, cwd=scratch, check=True)
-    return scratch / "target/release/atropos"
 
 
-def read_run(line: str) -> tuple[str, str]:
-    run = json.loads(line)
+def read_run(run: dict[str, Any]) -> Run:
     violated = (check["name"] for check in run["checks"] if check["verdict"] == "invalid")
-    return run["digest"], next(violated, "")
+    endless = (check["hang"]["handler"] or "?" for check in run["checks"] if "hang" in check)
+    return Run(run["digest"], next(violated, ""), next(endless, ""))
 
 
-def search(binary: Path, folder: str, number: int, limit: int) -> Search:
+def list_worse_costs(baseline: dict[str, Any]) -> str:
+    if baseline["result"] == "too-few-seeds":
+        return "too few seeds"
+
+    worse = []
+    for cost in baseline["costs"]:
+        if cost["result"] == "worse":
+            change = "from 0" if cost["change"] is None else f"{cost['change']:+.0%}"
+            worse.append(f"{cost['name']} {change}")
+    return "; ".join(worse) or "none"
+
+
+def interrupt_at_limit(pid: int, limit: int, has_ended: threading.Event) -> None:
+    """Unlike a resource limit, SIGTERM lets the sweep save and compare its results."""
+    while not has_ended.wait(0.05):
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+        user, system = fields[11:13]
+        if int(user) + int(system) >= limit * os.sysconf("SC_CLK_TCK"):
+            os.kill(pid, signal.SIGTERM)
+            return
+
+
+def search(binary: Path, folder: str, number: int, limit: int, arguments: list[str]) -> Search:
     """The number 0 turns on no mutation."""
     command = [str(binary), "sweep", f"deep/{folder.replace('_', '-')}", "--json", "--quiet"]
-    command += ["--threads", "1", "--seeds", f"{FIRST_SEED}..{FIRST_SEED + 1_000_000}"]
+    command += ["--threads", "1", "--seeds", f"{FIRST_SEED}..{FIRST_SEED + 1_000_000}", *arguments]
 
-    with tempfile.TemporaryDirectory() as work:
+    with tempfile.TemporaryDirectory() as work, tempfile.TemporaryFile("w+") as errors:
         process = subprocess.Popen(
             command,
             cwd=work,
             env=os.environ | {"MUTANT": str(number)},
             stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
+            stderr=errors,
             text=True,
         )
-        resource.prlimit(process.pid, resource.RLIMIT_CPU, (limit, limit))
+        resource.prlimit(process.pid, resource.RLIMIT_CPU, (limit + GRACE_SECONDS,) * 2)
         resource.prlimit(process.pid, resource.RLIMIT_AS, (MAX_MEMORY_BYTES, MAX_MEMORY_BYTES))
 
+        has_ended = threading.Event()
+        timer = threading.Thread(target=interrupt_at_limit, args=(process.pid, limit, has_ended))
+        timer.start()
+
         runs = []
-        start = last_output = time.monotonic()
+        worse_costs = None
         for line in process.stdout or []:
             if not line.endswith("\n"):
                 break
 
-            last_output = time.monotonic()
-            runs.append(read_run(line))
-            if runs[-1][1]:
-                os.kill(process.pid, 9)
+            result = json.loads(line)
+            if "baseline" in result:
+                worse_costs = list_worse_costs(result["baseline"])
+                continue
+
+            runs.append(read_run(result))
+            if runs[-1].check or runs[-1].endless_handler:
+                os.kill(process.pid, signal.SIGKILL)
                 break
 
-        usage = os.wait4(process.pid, 0)[2]
-        hangs = time.monotonic() - last_output > last_output - start
-        return Search(runs, Path(work, "reached").exists(), hangs, usage.ru_utime + usage.ru_stime)
+        has_ended.set()
+        timer.join()
+        _, status, usage = os.wait4(process.pid, 0)
+        if os.waitstatus_to_exitcode(status) == USAGE_ERROR:
+            errors.seek(0)
+            sys.exit(errors.read())
+
+        is_reached = Path(work, "reached").exists()
+        return Search(runs, is_reached, worse_costs, usage.ru_utime + usage.ru_stime)
 
 
 def judge(mutated: Search, original: Search) -> list[str]:
-    check = mutated.runs[-1][1] if mutated.runs else ""
+    last = mutated.runs[-1] if mutated.runs else Run("", "", "")
     changed = sum(one != other for one, other in zip(mutated.runs, original.runs, strict=False))
 
     if not mutated.is_reached:
         result = "never reached"
-    elif check:
+    elif last.check:
         result = "found"
+    elif last.endless_handler:
+        result = "hangs"
+    elif mutated.worse_costs is None:
+        # For example, a stack overflow has ended the process.
+        result = "aborts"
     else:
-        result = "hangs" if mutated.hangs else "survives"
-    return [result, check, str(len(mutated.runs)), str(changed), f"{mutated.cpu_seconds:.1f}"]
+        result = "survives"
+
+    figures = [str(len(mutated.runs)), str(changed), f"{mutated.cpu_seconds:.1f}"]
+    return [result, last.check or last.endless_handler, *figures, mutated.worse_costs or ""]
 
 
 def draw(options: argparse.Namespace) -> Iterator[list[str]]:
@@ -262,22 +346,32 @@ def verify(options: argparse.Namespace) -> Iterator[list[str]]:
     yield [f"the source has the code of all {len(read_sample(options.table))} mutations"]
 
 
+def check(options: argparse.Namespace) -> Iterator[list[str]]:
+    mutations = read_sample(options.table)
+    compile_copy(mutations, SCRATCH, ["check"])
+    yield [f"all {len(mutations)} mutations compile"]
+
+
 def run(options: argparse.Namespace) -> Iterator[list[str]]:
     mutations = read_sample(options.table)
-    binary = build(mutations, ROOT / "target/mutants")
+    compile_copy(mutations, SCRATCH, ["build", "--release"])
+
+    binary = SCRATCH / "target/release/atropos"
+    folders = {number: one.identity[0].split("/")[0] for number, one in mutations.items()}
+    version = [] if options.version is None else ["--set", f"swarm.version={options.version}"]
 
     def search_original(folder: str) -> tuple[str, Search]:
-        return folder, search(binary, folder, 0, 2 * options.limit)
+        return folder, search(binary, folder, 0, 2 * options.limit, [*version, "--out", baseline])
 
     def measure(number: int) -> list[str]:
-        identity = mutations[number].identity
-        folder = identity[0].split("/")[0]
-        return [*identity, *judge(search(binary, folder, number, options.limit), originals[folder])]
+        folder = folders[number]
+        mutated = search(binary, folder, number, options.limit, [*version, "--baseline", baseline])
+        return [*mutations[number].identity, *judge(mutated, originals[folder])]
 
-    with ThreadPoolExecutor(options.jobs) as pool:
-        originals = dict(pool.map(search_original, HANDLERS))
+    with tempfile.TemporaryDirectory() as baseline, ThreadPoolExecutor(options.jobs) as pool:
+        originals = dict(pool.map(search_original, sorted(set(folders.values()))))
         for folder, original in originals.items():
-            if not original.runs or original.runs[-1][1]:
+            if not original.runs or original.runs[-1].check or original.runs[-1].endless_handler:
                 sys.exit(f"{folder} fails without a mutation, in run {len(original.runs)}")
 
         yield IDENTITY + RESULTS
@@ -297,9 +391,14 @@ def main() -> None:
     of_verify.add_argument("table", type=Path, help="the output of `draw` or of `run`")
     of_verify.set_defaults(command=verify)
 
+    of_check = commands.add_parser("check")
+    of_check.add_argument("table", type=Path, help="the output of `draw` or of `run`")
+    of_check.set_defaults(command=check)
+
     of_run = commands.add_parser("run")
     of_run.add_argument("table", type=Path, help="the output of `draw` or of `run`")
     of_run.add_argument("--limit", type=int, default=20, help="processor seconds of a search")
+    of_run.add_argument("--version", type=int, help="version of the search [default: the newest]")
     of_run.add_argument("--jobs", type=int, default=os.cpu_count())
     of_run.set_defaults(command=run)
 
