@@ -12,7 +12,7 @@ use crate::engine::{LossCause, ResumedCause};
 use crate::faults::{FaultAction, MessageEffect};
 use crate::history::{self, Value};
 use crate::monitor::ObservationSummary;
-use crate::process::{Payload, Process, RequestId, StateDescription};
+use crate::process::{OpenWork, Payload, Process, RequestId, StateDescription};
 use crate::scenario::Scenario;
 
 /// Texts are functions, because a watcher may keep only a part of a long run.
@@ -137,6 +137,7 @@ pub trait ProcessDetail {
     fn describe_status(&self) -> Option<String>;
     fn list_values(&self, keys: u32) -> Option<Vec<Value>>;
     fn add_state(&self, state: &mut StateDescription);
+    fn add_open_work(&self, _: &mut OpenWork) {}
 }
 
 impl<P: Process> ProcessDetail for P {
@@ -150,6 +151,10 @@ impl<P: Process> ProcessDetail for P {
 
     fn add_state(&self, state: &mut StateDescription) {
         self.describe_state(state);
+    }
+
+    fn add_open_work(&self, work: &mut OpenWork) {
+        self.list_open_work(work);
     }
 }
 

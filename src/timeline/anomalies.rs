@@ -75,11 +75,13 @@ impl Explanation<'_> {
         }
 
         let focus = anomaly.find_focus();
+        let mut names = Vec::new();
         self.add(0, "These are the transactions:".to_owned(), None);
         for (transaction, &source) in anomaly.transactions.iter().zip(sources) {
             if let Some(index) = operations.find_by_source(source) {
                 self.explain_named_operation(index, &format!("{} is ", transaction.name()), false);
                 self.contradicting.push(index);
+                names.push(transaction.name());
             }
             if let Some(steps) = describe_hidden_steps(transaction, &focus) {
                 let text = format!(
@@ -94,6 +96,10 @@ impl Explanation<'_> {
         self.failed_at = last
             .map(|last| &operations.list[last])
             .map(|last| last.end.unwrap_or(last.start));
+
+        if !self.recording.has_servers {
+            self.explain_accesses(&focus.keys, &names);
+        }
     }
 }
 

@@ -25,9 +25,7 @@ impl Recording {
                 _ if step != last && operations.find_called_in(step).is_some() => None,
                 Cause::Message(message) => {
                     messages += 1;
-                    self.messages[message]
-                        .origin
-                        .map(|origin| origin.created_in)
+                    self.messages[message].find_source()
                 }
                 Cause::Write(step) => Some(step),
                 Cause::None => None,
@@ -111,7 +109,7 @@ impl Recording {
             |&step: &usize| self.steps[step].lane == lane && self.steps[step].kind == "start";
         let steps = (0..=last).rfind(is_start).unwrap_or(0)..=last;
         let is_relevant = |observation: &&Observation| {
-            let is_own = steps.contains(&observation.origin.released_in)
+            let is_own = steps.contains(&observation.origin.created_in)
                 && self.find_observer(observation) == lane;
             let is_role = matches!(
                 observation.meaning,

@@ -1,6 +1,7 @@
 //! Shortens the `Debug` output of messages and observations for display.
 
-use crate::base::long_text::{MAX_LINE_CHARACTERS, fit_debug_text};
+use super::outline::fit_text;
+use crate::base::long_text::MAX_LINE_CHARACTERS;
 use crate::monitor::HashNames;
 
 /// Numbers with this many digits are almost always hashes.
@@ -45,7 +46,15 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
         rest = &rest[start + digits..];
     }
 
-    fit_debug_text(short + rest, MAX_LINE_CHARACTERS)
+    fit_text(&(short + rest), MAX_LINE_CHARACTERS)
+}
+
+/// Returns true if `text` contains `word`, and not only as a part of a longer name or number.
+pub(super) fn contains_word(text: &str, word: &str) -> bool {
+    let is_inner = |c: char| c.is_alphanumeric() || ['_', '.'].contains(&c);
+    text.match_indices(word).any(|(at, _)| {
+        !text[..at].ends_with(is_inner) && !text[at + word.len()..].starts_with(is_inner)
+    })
 }
 
 /// Replaces each hash that has a name by this name.
@@ -102,7 +111,7 @@ mod tests {
 
         let append = "First(Append { entries: [Entry { term: 1 }, Entry { term: 2 }], commit: 7 })";
         assert_eq!(
-            fit_debug_text(append.to_owned(), 50),
+            fit_text(append, 50),
             "First(Append { entries: […], commit: 7 })"
         );
     }

@@ -3,12 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::answers::Reading;
 use super::debug_text::escape_control_characters;
 use super::operations::{HistoryViolation, Operations, PlacedOperation};
+use super::outline::{fit_difference, fit_text};
+use super::provenance::Rank;
 use super::recording::{Delivery, FaultPeriod, Message, Recording, RolePeriod, Step};
 use super::topic::Topic;
 use super::workloads::is_wrong_sum;
-use crate::base::long_text::{fit_debug_text, shorten_message};
+use crate::base::long_text::shorten_message;
 use crate::base::{NodeId, SimDuration, SimTime, SortIndirectly};
 use crate::check::ConsistencyPromise;
 use crate::history::{Completion, Value};
@@ -24,7 +27,7 @@ const MAX_FAULTS: usize = 8;
 const MAX_NODES: usize = 9;
 /// The messages of this period show what a sick cluster does.
 const FINAL_PERIOD: SimDuration = SimDuration::from_ms(250);
-const MAX_QUOTED_CHARACTERS: usize = 200;
+const MAX_QUOTED_CHARACTERS: usize = 260;
 
 pub(super) struct Explanation<'a> {
     pub(super) recording: &'a Recording,
@@ -46,6 +49,12 @@ pub(super) struct Explanation<'a> {
     /// The page gives each gap between these times a similar width.
     pub(super) times: BTreeSet<SimTime>,
     pub(super) failed_at: Option<SimTime>,
+    /// The step at which the page opens, and the strength of the evidence against it.
+    pub(super) focus: Option<(Rank, usize)>,
+    /// Where the impossible result was read.
+    pub(super) reading: Option<Reading<'a>>,
+    /// The steps that a trail has listed with their effects.
+    pub(super) trail_steps: BTreeSet<usize>,
 }
 
 pub(super) struct Sentence {
@@ -81,6 +90,9 @@ impl<'a> Explanation<'a> {
             claim: None,
             times,
             failed_at: None,
+            focus: None,
+            reading: None,
+            trail_steps: BTreeSet::new(),
         };
 
         if let Some(violation) = &operations.violation {
@@ -175,7 +187,25 @@ impl<'a> Explanation<'a> {
             let reporter = violating.map(|&(_, observation)| {
                 recording.find_observer(&recording.observations[observation])
             });
+            let stalled_since = match topic {
+                Some(Topic::Stall(since)) => Some(since),
+                _ => None,
+            };
             explanation.explain_provenance(topic, reporter);
+
+            if operations.violation.is_none()
+                && violating.is_none()
+                && !recording.is_truncated
+                && let Some(cause) = outcome.cause()
+            {
+                if check.name == DURABLE_STATE.name && cause.nodes.is_empty() {
+                    explanation.explain_last_acknowledged_write();
+                } else if [LIVENESS, CONVERGENCE.name].contains(&check.name)
+                    || is_of_calm_phase(check)
+                {
+                    explanation.explain_omissions(cause, stalled_since);
+                }
+            }
         }
 
         if outcome.program.is_some() {
@@ -311,6 +341,14 @@ impl<'a> Explanation<'a> {
             text,
             subject,
         });
+    }
+
+    /// Of the steps with the highest rank, the first suggestion counts.
+    pub(super) fn suggest_focus(&mut self, rank: Rank, step: usize) {
+        if self.focus.is_none_or(|(known, _)| known < rank) {
+            self.focus = Some((rank, step));
+            self.times.insert(self.recording.steps[step].time);
+        }
     }
 
     fn add_claim(&mut self, check: &CheckResult) {
@@ -503,46 +541,11 @@ impl<'a> Explanation<'a> {
             self.highlight_message(request);
         }
 
-        let Some((index, response)) = operation
+        let response = operation
             .return_step
-            .and_then(|step| recording.find_received_message(step))
-        else {
-            return;
-        };
-
-        let node = recording.label_lane(response.from);
-        let at = response.sent;
-        let role = recording
-            .find_role(response.from, at)
-            .map_or(String::new(), |role| format!(" as {}", describe_role(role)));
-        let text = format!(
-            "{node} answered {} at {}{role}.",
-            quote(&response.text),
-            format_time(at)
-        );
-
-        self.add(2, text, Some(Subject::Message(index)));
-        let Some(origin) = response.origin else {
-            return;
-        };
-
-        self.explain_state(
-            response.from,
-            origin.released_in,
-            operation.key_value.as_ref(),
-        );
-
-        if !is_impossible {
-            return;
-        }
-
-        let chain = recording.find_causal_chain(origin.created_in, self.operations);
-        let has_step = |kind: &str| chain.iter().any(|&step| recording.steps[step].kind == kind);
-        if has_step("request") && !has_step("message") {
-            let text = format!("{node} answered without waiting for a message from another node.");
-            self.add(2, text, None);
-        } else {
-            self.explain_chain(origin.created_in);
+            .and_then(|step| recording.find_received_message(step));
+        if let Some((index, _)) = response {
+            self.explain_answer(operation, index, is_impossible);
         }
     }
 
@@ -615,13 +618,13 @@ impl<'a> Explanation<'a> {
         }
     }
 
-    fn explain_state(&mut self, lane: usize, step: usize, key: Option<&Value>) {
+    pub(super) fn explain_state(&mut self, lane: usize, step: usize, key: Option<&Value>) {
         let recording = self.recording;
         let node = recording.label_lane(lane);
         let latest = recording.find_latest_observations(lane, step, key);
         if let Some(last) = latest
             .last()
-            .map(|observation| observation.origin.released_in)
+            .map(|observation| observation.origin.created_in)
         {
             let texts: Vec<String> = latest
                 .iter()
@@ -657,10 +660,15 @@ impl<'a> Explanation<'a> {
     }
 
     fn explain_chain(&mut self, last: usize) {
+        self.explain_chain_with(last, None);
+    }
+
+    /// Lists the steps that led to `last`, and the step `also` among them.
+    pub(super) fn explain_chain_with(&mut self, last: usize, also: Option<usize>) {
         let recording = self.recording;
         let chain = recording.find_causal_chain(last, self.operations);
         let others = recording.find_other_replies(&chain);
-        let mut steps = [&chain[..], &others[..]].concat();
+        let mut steps = [&chain[..], &others[..], also.as_slice()].concat();
         steps.sort_unstable();
         steps.dedup();
 
@@ -702,7 +710,12 @@ impl<'a> Explanation<'a> {
                 (None, None) => (describe_local_step(recording, step), Subject::Step(step)),
             };
 
-            self.add(2, format!("At {at}, {text}."), Some(subject));
+            let mut text = format!("At {at}, {text}.");
+            let changes = recording.describe_changes(step);
+            if !changes.is_empty() && recording.steps[step].kind != "start" {
+                text += &format!(" The handler {}.", changes.join(", "));
+            }
+            self.add(2, text, Some(subject));
         }
     }
 
@@ -733,12 +746,19 @@ impl<'a> Explanation<'a> {
         }
         reports.push((violating, " This observation violates the invariant."));
 
+        let first = reports[0].0;
+        self.suggest_focus(
+            Rank::Origin,
+            recording.observations[violating].origin.created_in,
+        );
+
         for (index, note) in reports {
+            let other = if index == violating { first } else { violating };
             let observation = &recording.observations[index];
             let step = observation.origin.released_in;
             let Step { time, lane, .. } = recording.steps[step];
             let node = recording.label_lane(lane);
-            let text = quote(&observation.text);
+            let text = quote_against(&observation.text, Some(&recording.observations[other].text));
             self.add_numbered(
                 format!("{node} reported {text} at {}.{note}", format_time(time)),
                 Subject::Step(step),
@@ -746,7 +766,7 @@ impl<'a> Explanation<'a> {
             self.explain_chain(observation.origin.created_in);
         }
 
-        self.explain_unequal_states();
+        self.explain_unequal_states([first, violating]);
     }
 
     /// Nodes report no leases, so no observation violates the check. The last step of one of the two
@@ -788,6 +808,7 @@ impl<'a> Explanation<'a> {
             describe(last)
         );
         self.add_numbered(text, Subject::Step(last));
+        self.suggest_focus(Rank::Origin, last);
 
         // The voters of the election should have waited for the end of the lease.
         let chain = recording.find_causal_chain(last, self.operations);
@@ -834,6 +855,7 @@ impl<'a> Explanation<'a> {
         );
 
         self.add_numbered(text, Subject::Step(last));
+        self.suggest_focus(Rank::Origin, last);
         self.explain_state(lane, last, None);
         self.explain_chain(last);
     }
@@ -917,7 +939,8 @@ impl<'a> Explanation<'a> {
             );
         }
 
-        if !has_crashed {
+        // For other nodes, the list of their handlers says more.
+        if !has_crashed && recording.has_servers {
             self.explain_sent_messages(2, lane, since, at, silent);
         }
     }
@@ -1075,9 +1098,14 @@ fn remove_time_prefix(check: &CheckResult) -> &str {
 }
 
 pub(super) fn quote(text: &str) -> String {
+    format!("`{}`", fit_text(text, MAX_QUOTED_CHARACTERS))
+}
+
+/// If the text is too long, quotes the fields in which it differs from `other`.
+pub(super) fn quote_against(text: &str, other: Option<&str>) -> String {
     format!(
         "`{}`",
-        fit_debug_text(text.to_owned(), MAX_QUOTED_CHARACTERS)
+        fit_difference(text, other.unwrap_or(text), MAX_QUOTED_CHARACTERS)
     )
 }
 

@@ -25,16 +25,20 @@
 //! ```
 
 mod anomalies;
+mod answers;
 mod causes;
 mod chrome;
 mod debug_text;
 mod deeds;
 mod differences;
 mod divergence;
+mod effects;
 mod erasures;
 mod explanation;
 mod fault_periods;
+mod omissions;
 mod operations;
+mod outline;
 mod page;
 mod provenance;
 mod recorder;
@@ -48,6 +52,7 @@ mod stalls;
 mod states;
 mod subjects;
 mod topic;
+mod trails;
 mod unnamed_hashes;
 mod workloads;
 mod writes;

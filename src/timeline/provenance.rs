@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::explanation::{Explanation, Subject, format_time, quote};
+use super::explanation::{Explanation, Subject, format_time, quote, quote_against};
 use super::operations::Operations;
 use super::recording::{Recording, Step};
 use super::states::{Change, EntryHolders, Group, Part};
@@ -107,6 +107,9 @@ impl Explanation<'_> {
             None => {}
         }
 
+        if let Some(reading) = self.reading {
+            provenance.follow_reading(reading);
+        }
         if recording.unequal_states.is_some() {
             provenance.follow_changes_by_timers();
         }
@@ -114,6 +117,7 @@ impl Explanation<'_> {
         if let Some((step, effect)) = &provenance.cause {
             let text = format!("Likely cause: at {}", self.describe_finding(*step, effect));
             self.add(0, text, Some(Subject::Step(*step)));
+            self.suggest_focus(Rank::Cause, *step);
 
             // The cause follows the claim, whose details keep their place.
             let place = self
@@ -129,6 +133,10 @@ impl Explanation<'_> {
                 .retain(|_, finding| finding.rank > Rank::Copy);
         }
 
+        let subject = match &topic {
+            Some(Topic::Subject(subject)) => Some(subject.clone()),
+            _ => None,
+        };
         let heading = match (
             topic.map(|topic| topic.format_name(recording)),
             has_restarts,
@@ -140,6 +148,12 @@ impl Explanation<'_> {
         };
         self.add(0, heading, None);
         self.list_findings(provenance.findings);
+
+        if let Some(subject) = subject {
+            let mut steps = recording.list_steps_of_subject(&subject);
+            steps.retain(|&step| step <= last_step);
+            self.list_distinct_steps(format!("The handlers of {subject}:"), &steps);
+        }
     }
 
     fn list_findings(&mut self, findings: BTreeMap<usize, Finding>) {
@@ -157,6 +171,7 @@ impl Explanation<'_> {
             self.add(1, text, Some(Subject::Step(step)));
 
             if finding.rank >= Rank::Damage {
+                self.suggest_focus(Rank::Damage, step);
                 self.quote_message_of_step(step);
                 self.list_faults_of_step(step);
             }
@@ -183,7 +198,7 @@ impl Explanation<'_> {
         }
     }
 
-    fn describe_trigger(&self, step: usize) -> Option<String> {
+    pub(super) fn describe_trigger(&self, step: usize) -> Option<String> {
         let recording = self.recording;
         if let Some((_, message)) = recording.find_received_message(step) {
             let from = recording.label_lane(message.from);
@@ -288,8 +303,10 @@ impl<'a> Provenance<'a> {
         }
 
         let name = change.part.format_name();
-        let old = self.recording.states.find_old_value(change).map(quote);
-        let new = change.value.as_deref().map(quote);
+        let old_text = self.recording.states.find_old_value(change);
+        let new_text = change.value.as_deref();
+        let old = old_text.map(|text| quote_against(text, new_text));
+        let new = new_text.map(|text| quote_against(text, old_text));
         let is_restart = self.recording.steps[change.step].is_restart;
 
         let effect = match (change.part, old, new) {

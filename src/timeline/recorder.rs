@@ -5,6 +5,7 @@ use std::ops::Range;
 
 use super::MAX_EVENTS;
 use super::debug_text::{replace_hashes, shorten_debug_text, shorten_to_first_word};
+use super::effects::Outputs;
 use super::fault_periods::FaultPeriodRecorder;
 use super::recording::{
     Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step,
@@ -12,7 +13,7 @@ use super::recording::{
 use super::sampler::StateSampler;
 use super::unnamed_hashes::name_hashes_by_requests;
 use crate::base::{Address, ClientId, Digest, NodeId, Seed, SimTime};
-use crate::engine::LossCause;
+use crate::engine::{LossCause, ResumedCause};
 use crate::monitor::{
     HashNames, ObservationId, ObservationMeaning, ObservationSummary, Role, Subject,
 };
@@ -55,6 +56,8 @@ pub(super) struct RunRecorder<'a> {
     in_transit: MessagesInTransit<usize>,
     /// The message that the next `Lost` detail belongs to.
     dropped: Option<usize>,
+    /// The step that the next output continues.
+    resumed: Option<u32>,
     window: Window,
     first_recorded_event: Option<u64>,
     /// A run that the memory limit has ended must not continue in the recording.
@@ -72,15 +75,22 @@ pub(super) struct RunRecorder<'a> {
 struct NodeRecord {
     last_step: Option<usize>,
     writes: u64,
-    /// For each unsynced write and each output that waits for a sync, the step that created it.
+    /// For each unsynced write, the step that created it.
     unsynced_writes: VecDeque<Option<usize>>,
-    held_outputs: VecDeque<Option<usize>>,
+    held_outputs: VecDeque<HeldOutput>,
     role: Option<usize>,
     has_crashed: bool,
     /// Observations of roles are preferred to `Process::leads`, because they also name followers
     /// and ballots.
     reports_roles: bool,
     leads: Option<u64>,
+}
+
+/// An output that waits for a sync. The fields are steps.
+#[derive(Clone, Copy, Default)]
+struct HeldOutput {
+    creator: Option<usize>,
+    resumes: Option<u32>,
 }
 
 impl<'a> RunRecorder<'a> {
@@ -101,6 +111,7 @@ impl<'a> RunRecorder<'a> {
             nodes: Vec::new(),
             in_transit: MessagesInTransit::new(),
             dropped: None,
+            resumed: None,
             window,
             first_recorded_event: None,
             max_event: if has_check(LIMITS) {
@@ -167,6 +178,7 @@ impl<'a> RunRecorder<'a> {
             states.map(|hashes| hashes.map(|hash| hash_names.list_parts_of_state(hash)));
         recording.faults = faults.finish();
         recording.states = samples.finish(&recording, &hash_names);
+        recording.outputs = Outputs::new(&recording);
         Ok(recording)
     }
 
@@ -264,8 +276,11 @@ impl<'a> RunRecorder<'a> {
             _ => None,
         };
 
+        let held = held.unwrap_or_default();
+        self.resumed = self.resumed.or(held.resumes);
+
         Origin {
-            created_in: held.flatten().unwrap_or(released_in),
+            created_in: held.creator.unwrap_or(released_in),
             released_in,
         }
     }
@@ -295,6 +310,7 @@ impl<'a> RunRecorder<'a> {
             text,
             request,
             origin,
+            resumes: None,
             sent,
             ended,
             delivery: Delivery::Pending,
@@ -307,6 +323,8 @@ impl<'a> RunRecorder<'a> {
         let from = self.find_lane(message.link.from);
         let origin = self.find_origin_of_output(from);
         let index = self.add_message(message, Some(origin), arrival.unwrap_or(self.now));
+        self.recording.messages[index].resumes = self.resumed.take();
+
         match arrival {
             Some(arrival) => self.in_transit.add(message, arrival, index),
             None => self.dropped = Some(index),
@@ -357,9 +375,9 @@ impl<'a> RunRecorder<'a> {
     /// The current step is the crash or the failed sync that discards the held output `position`.
     fn add_discarded_output(&mut self, message: MessageDetail<'_>, position: usize) -> usize {
         let lane = self.find_lane(message.link.from);
-        let creator = self.nodes[lane].held_outputs.get(position).copied();
+        let held = self.nodes[lane].held_outputs.get(position);
         let origin = self.find_current_step().map(|step| Origin {
-            created_in: creator.flatten().unwrap_or(step),
+            created_in: held.and_then(|held| held.creator).unwrap_or(step),
             released_in: step,
         });
 
@@ -460,8 +478,9 @@ impl<'a> RunRecorder<'a> {
                 .drain(..node.held_outputs.len().saturating_sub(held_outputs));
         }
 
-        node.held_outputs.resize(held_outputs, node.last_step);
+        self.add_held_outputs(lane, held_outputs);
 
+        let node = &mut self.nodes[lane];
         let has_leadership_changed = node.leads != leads;
         node.leads = leads;
         if has_leadership_changed && !node.reports_roles {
@@ -470,6 +489,35 @@ impl<'a> RunRecorder<'a> {
                 leads.map(|term| (Role::Leader, format!("term {term}"))),
             );
         }
+    }
+
+    /// A resumed output that has not left the node is the first of the new ones.
+    fn add_held_outputs(&mut self, lane: usize, count: usize) {
+        let node = &mut self.nodes[lane];
+        let creator = node.last_step;
+        let mut resumes = self.resumed.take();
+
+        node.held_outputs.resize_with(count, || HeldOutput {
+            creator,
+            resumes: resumes.take(),
+        });
+    }
+
+    fn on_resumed(&mut self, resumed: ResumedCause) {
+        let lane = resumed.node.index();
+        let count = resumed
+            .held_outputs
+            .max(self.nodes[lane].held_outputs.len());
+        self.add_held_outputs(lane, count);
+
+        let steps = &self.recording.steps;
+        let event = self.recording.last_event.saturating_sub(resumed.events_ago);
+        let first = steps.partition_point(|step| step.event < event);
+        let of_event = (first..steps.len()).take_while(|&step| steps[step].event == event);
+        self.resumed = of_event
+            .filter(|&step| steps[step].lane == lane)
+            .last()
+            .map(|step| step as u32);
     }
 
     fn sample_state(&mut self, detail: RunDetail<'_>) {
@@ -548,6 +596,7 @@ impl Watcher for RunRecorder<'_> {
                 let lane = self.find_lane(place);
                 self.add_step(lane, kind, shorten_debug_text(&text()), Cause::None);
             }
+            RunDetail::Resumed(resumed) => self.on_resumed(resumed),
             RunDetail::Synced { writes } => self.on_synced(writes),
             RunDetail::Observed {
                 node,

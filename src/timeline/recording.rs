@@ -4,6 +4,7 @@
 
 use std::ops::Range;
 
+use super::effects::Outputs;
 use super::states::{Group, States};
 use crate::base::{Address, LinkId, NodeId, SimTime};
 use crate::check::SelectedModel;
@@ -40,6 +41,7 @@ pub(super) struct Recording {
     pub(super) roles: Vec<RolePeriod>,
     pub(super) faults: Vec<FaultPeriod>,
     pub(super) states: States,
+    pub(super) outputs: Outputs,
     /// For each violated invariant, the index of the observation that violated it.
     pub(super) violations: Vec<(&'static str, usize)>,
     /// The indices of the earlier observations that clash with the violation of the run.
@@ -84,12 +86,22 @@ pub(super) struct Message {
     pub(super) request: Option<RequestId>,
     /// `None` if the message was sent before the recording began.
     pub(super) origin: Option<Origin>,
+    /// The earlier step whose output the process itself has held back.
+    pub(super) resumes: Option<u32>,
     /// The time at which the message entered the network, or its sender discarded it. Without an
     /// origin, it equals `ended`.
     pub(super) sent: SimTime,
     /// The time at which the message is handled, lost or due.
     pub(super) ended: SimTime,
     pub(super) delivery: Delivery,
+}
+
+impl Message {
+    /// Returns the step whose handler has decided to send the message.
+    pub(super) fn find_source(&self) -> Option<usize> {
+        let resumed = self.resumes.map(|step| step as usize);
+        resumed.or(self.origin.map(|origin| origin.created_in))
+    }
 }
 
 /// The two steps differ if the engine held the output back until a sync.

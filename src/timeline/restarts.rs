@@ -4,6 +4,7 @@
 //! A crash may always lose what no other node or client has seen. So a loss counts only if the node
 //! has sent a message since it set the value.
 
+use super::debug_text::contains_word;
 use super::explanation::quote;
 use super::provenance::{Provenance, Rank};
 use super::recording::Recording;
@@ -12,6 +13,7 @@ use super::topic::Topic;
 use crate::base::SortIndirectly;
 
 const MAX_RECORDS_OF_STEP: usize = 3;
+const MAX_QUOTED_RECORDS: usize = 3;
 
 const MAX_RESTARTS: usize = 2;
 const MAX_LOSSES_OF_RESTART: usize = 2;
@@ -160,7 +162,7 @@ impl<'a> Provenance<'a> {
             self.add(origin.step, Rank::Cause, effect);
         } else if !matches!(origin.part, Part::Record(..)) {
             // Nothing says which of the records has the value.
-            for record in records.into_iter().take(MAX_RECORDS_OF_STEP) {
+            for record in records.iter().take(MAX_RECORDS_OF_STEP) {
                 self.add_change(record, Rank::Origin);
             }
         }
@@ -169,30 +171,123 @@ impl<'a> Provenance<'a> {
             self.follow_early_response(origin.step);
         }
 
-        self.follow_disk(origin.lane, origin.step, restart);
-    }
-
-    /// Reports the first disk fault and the first rewrite of a journal between `first_step` and
-    /// `restart`.
-    fn follow_disk(&mut self, lane: usize, first_step: usize, restart: usize) {
-        let recording = self.recording;
-        let is_between = |step: &usize| {
-            (first_step + 1..restart).contains(step) && recording.steps[*step].lane == lane
+        let is_disk_fault = |&step: &usize| {
+            let step = &recording.steps[step];
+            step.lane == origin.lane && step.kind == "disk"
         };
-
-        let mut steps = (first_step..restart).filter(is_between);
-        if let Some(fault) = steps.find(|&step| recording.steps[step].kind == "disk") {
+        if let Some(fault) = (origin.step + 1..restart).find(is_disk_fault) {
             self.add_disk_fault(fault, Rank::Origin);
         }
 
-        let mut rewrites = recording.states.rewrites.iter();
-        if let Some(&(step, journal)) = rewrites.find(|(step, _)| is_between(step)) {
-            let selects = |part| matches!(part, Part::Record(own, _) if own == journal);
-            let records = recording.states.read_parts(lane, step, selects);
-            let records: Vec<&str> = records.into_values().collect();
-
-            let effect = format!("replaced its records by {}", quote(&records.join(", ")));
-            self.add(step, Rank::Origin, effect);
+        let value = origin.content().unwrap_or_default();
+        let has_value = |record: &&&Change| {
+            record
+                .content()
+                .is_some_and(|text| contains_word(text, value))
+        };
+        match (records.iter().rfind(has_value), records.last()) {
+            (Some(record), _) => self.follow_record(record, value, restart, Rank::Cause),
+            (None, Some(record)) => self.follow_record(record, value, restart, Rank::Origin),
+            (None, None) => {}
         }
+    }
+
+    /// Follows a record with `value` through the rewrites of its journal. Reports the rewrite that
+    /// dropped it, or else that the restart could have read it. `rank` says how sure the loss is.
+    pub(super) fn follow_record(
+        &mut self,
+        record: &Change,
+        value: &str,
+        restart: usize,
+        rank: Rank,
+    ) {
+        let recording = self.recording;
+        let states = &recording.states;
+        let (Part::Record(journal, _), Some(mut text)) = (record.part, record.content()) else {
+            return;
+        };
+
+        let read_journal = |step| {
+            let selects = |part| matches!(part, Part::Record(own, _) if own == journal);
+            let records = states.read_parts(record.lane, step, selects);
+            records.into_values().collect::<Vec<&str>>()
+        };
+        let is_between = |&&(step, own): &&(usize, _)| {
+            own == journal
+                && (record.step + 1..restart).contains(&step)
+                && recording.steps[step].lane == record.lane
+        };
+
+        for &(step, _) in states.rewrites.iter().filter(is_between) {
+            let records = read_journal(step);
+            if let Some(copy) = find_copy(&records, text, value) {
+                text = copy;
+                continue;
+            }
+
+            // A shortened record may have the value in its omitted part.
+            let is_sure = !records.iter().any(|record| record.contains('…'));
+            let effect = format!(
+                "replaced its records by {}, which do not show {}",
+                quote_records(&records),
+                quote(value)
+            );
+            return self.add(
+                step,
+                if is_sure {
+                    rank
+                } else {
+                    rank.min(Rank::Damage)
+                },
+                effect,
+            );
+        }
+
+        let records = read_journal(restart);
+        let Some(place) = records.iter().rposition(|own| *own == text) else {
+            return;
+        };
+
+        let mut kept = quote(text);
+        if place + 1 < records.len() {
+            kept += &format!(", before {}", quote_records(&records[place + 1..]));
+        }
+
+        if restart <= self.last_step {
+            self.add(
+                restart,
+                Rank::Origin,
+                format!("still had the record {kept}"),
+            );
+        } else {
+            let effect = format!("its disk still has {kept}, so the recovery loses the value");
+            self.add(record.step, rank.min(Rank::Damage), effect);
+        }
+    }
+}
+
+/// A number alone occurs in unrelated records, so its record must also be of the same kind.
+fn find_copy<'r>(records: &[&'r str], original: &str, value: &str) -> Option<&'r str> {
+    let is_number = value.chars().all(|c| c.is_ascii_digit());
+    let name_kind = |record: &str| record.split(['{', ':']).next().map(str::to_owned);
+
+    records.iter().copied().rfind(|record| {
+        *record == original
+            || (contains_word(record, value)
+                && (!is_number || name_kind(record) == name_kind(original)))
+    })
+}
+
+fn quote_records(records: &[&str]) -> String {
+    let quoted: Vec<String> = records
+        .iter()
+        .take(MAX_QUOTED_RECORDS)
+        .map(|record| quote(record))
+        .collect();
+
+    match records.len() - quoted.len() {
+        _ if records.is_empty() => "no records".to_owned(),
+        0 => quoted.join(", "),
+        others => format!("{} and {others} more", quoted.join(", ")),
     }
 }

@@ -7,8 +7,8 @@ use super::recording::Recording;
 use super::states::{Part, Sample, States};
 use crate::base::{JournalId, NodeId, name_nodes_of_role};
 use crate::history::Value;
-use crate::monitor::HashNames;
-use crate::process::StateDescription;
+use crate::monitor::{HashNames, Subject};
+use crate::process::{OpenWork, StateDescription};
 use crate::run::{ProcessDetail, RecordDetail, RunDetail};
 
 /// `Process::replica_values` lists all keys up to a number, and runs after each step.
@@ -31,6 +31,8 @@ struct SampledNode {
     variables: BTreeMap<Part, String>,
     values: Vec<Value>,
     description: StateDescription,
+    /// Maps the kind and the id of each piece of open work to the step that began it.
+    open_work: BTreeMap<(&'static str, String), usize>,
     /// The hash of each record.
     journals: BTreeMap<JournalId, Vec<u64>>,
 }
@@ -58,6 +60,7 @@ impl StateSampler {
                     let first = self.nodes[node.index()].first_of_role;
                     self.sample_status(node, step, process);
                     self.sample_values(node, step, process);
+                    self.sample_open_work(node, step, process);
                     name_nodes_of_role(first, || self.sample_description(node, step, process));
                 }
             }
@@ -82,6 +85,7 @@ impl StateSampler {
 
                 self.replace_records(node, step, journal, first, records);
             }
+            RunDetail::Crashed { node, .. } => self.nodes[node.index()].open_work.clear(),
             RunDetail::Booted { node, journals } => self.on_boot(node, find_step(node), journals),
             _ => {}
         }
@@ -92,7 +96,13 @@ impl StateSampler {
     }
 
     pub(super) fn finish(self, recording: &Recording, names: &HashNames) -> States {
+        let mut open_work = Vec::new();
+        for ((kind, id), step) in self.nodes.into_iter().flat_map(|node| node.open_work) {
+            open_work.push((step, Subject::new(kind, format_args!("{id}"))));
+        }
+
         States {
+            open_work,
             changes: States::list_changes(recording, self.samples, names),
             rewrites: self.rewrites,
         }
@@ -146,6 +156,18 @@ impl StateSampler {
         }
 
         self.nodes[node.index()].values = values;
+    }
+
+    fn sample_open_work(&mut self, node: NodeId, step: usize, process: &dyn ProcessDetail) {
+        let mut work = OpenWork::default();
+        process.add_open_work(&mut work);
+
+        let known = &mut self.nodes[node.index()].open_work;
+        let old = std::mem::take(known);
+        for piece in work.0 {
+            let begun = old.get(&piece).copied().unwrap_or(step);
+            known.insert(piece, begun);
+        }
     }
 
     fn sample_description(&mut self, node: NodeId, step: usize, process: &dyn ProcessDetail) {

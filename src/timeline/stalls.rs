@@ -11,7 +11,7 @@ use super::recording::RolePeriod;
 use super::topic::Topic;
 use crate::base::SimTime;
 use crate::history::{History, Kind};
-use crate::monitor::{Role, StateEvent};
+use crate::monitor::{ObservationMeaning, Role, StateEvent};
 use crate::workload::is_read_only;
 
 /// The check demands responses for each of these.
@@ -163,8 +163,21 @@ impl Provenance<'_> {
     }
 
     fn add_role(&mut self, role: &RolePeriod, rank: Rank) {
-        if let Some(step) = role.first_step.filter(|step| *step <= self.last_step) {
-            self.add(step, rank, format!("became {}", describe_role(role)));
+        let recording = self.recording;
+        let Some(reported_in) = role.first_step.filter(|step| *step <= self.last_step) else {
+            return;
+        };
+
+        // The report of a role can wait for a sync.
+        let mut reports = recording.list_observations(reported_in).iter();
+        let report = reports.rfind(|report| {
+matches!(&report.meaning, ObservationMeaning::Role(own, term) if (*own, term) == (role.role, &role.term))
+});
+        let step = report.map_or(reported_in, |report| report.origin.created_in);
+
+        self.add(step, rank, format!("became {}", describe_role(role)));
+        if role.role == Role::Leader {
+            self.add(step, rank, recording.describe_effects(step));
         }
     }
 
@@ -188,6 +201,21 @@ impl Provenance<'_> {
         if let Some((index, step)) = latest {
             let effect = format!("changed the members with entry {index}");
             self.add(step, Rank::Origin, effect);
+
+            // The commit of one configuration begins the next part of a change.
+            let mut reports = self.recording.observations.iter();
+            let commit = reports.find(|report| {
+                report.origin.created_in >= step
+                    && report.event.is_some_and(|event| event.commits_entry(index))
+            });
+            if let Some(commit) = commit.map(|report| report.origin.created_in) {
+                let effects = self.recording.describe_effects(commit);
+                self.add(
+                    commit,
+                    Rank::Origin,
+                    format!("committed entry {index}, {effects}"),
+                );
+            }
         }
     }
 }

@@ -14,9 +14,9 @@ use super::debug_text::shorten_debug_text;
 use super::recording::Recording;
 use crate::base::{JournalId, SortIndirectly};
 pub(super) use crate::monitor::{Group, Part};
-use crate::monitor::{HashNames, StateEffect, ValueVersion};
+use crate::monitor::{HashNames, StateEffect, Subject, ValueVersion};
 
-const LAST_APPLIED: &str = "last applied";
+pub(super) const LAST_APPLIED: &str = "last applied";
 const LAST_COMMITTED: &str = "last committed as leader";
 
 /// The net effect of one step on one part.
@@ -59,6 +59,8 @@ pub(super) struct States {
     pub(super) changes: Vec<Change>,
     /// The steps that replaced all records of a journal.
     pub(super) rewrites: Vec<(usize, JournalId)>,
+    /// The work that is open at the end, each piece with the step that began it.
+    pub(super) open_work: Vec<(usize, Subject)>,
 }
 
 impl States {
@@ -124,10 +126,13 @@ impl States {
 
     /// Returns false if a restart or the rewrite of a journal has changed the record.
     pub(super) fn is_append(&self, recording: &Recording, change: &Change) -> bool {
-        let rewrite = self
-            .rewrites
-            .binary_search_by_key(&change.step, |(step, _)| *step);
-        rewrite.is_err() && !recording.steps[change.step].is_restart
+        !self.is_rewrite(change.step) && !recording.steps[change.step].is_restart
+    }
+
+    pub(super) fn is_rewrite(&self, step: usize) -> bool {
+        self.rewrites
+            .binary_search_by_key(&step, |(own, _)| *own)
+            .is_ok()
     }
 
     /// Returns the selected parts of a node after `step`.

@@ -3,9 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::debug_text::contains_word;
 use super::explanation::quote;
 use super::provenance::{Provenance, Rank};
 use super::recording::{Observation, Recording};
+use super::states::{Change, Part};
 use crate::monitor::Subject;
 
 /// Frequent reports, such as the reads of a shard, must not displace the rare ones.
@@ -16,20 +18,50 @@ const MAX_REPORTS_OF_SHORT_LIFE: usize = 50;
 impl Recording {
     /// Returns true if `step` has created an observation about `subject`.
     pub(super) fn has_reported(&self, step: usize, subject: &Subject) -> bool {
-        let first = self
-            .observations
-            .partition_point(|observation| observation.origin.released_in < step);
-
-        // A node releases its observations in the order in which it has created them.
-        let lane = self.steps[step].lane;
-        self.observations[first..]
-            .iter()
-            .filter(|observation| self.find_observer(observation) == lane)
-            .take_while(|observation| observation.origin.created_in <= step)
-            .any(|observation| {
-                observation.origin.created_in == step && observation.subjects.contains(subject)
-            })
+        self.list_reported(step)
+            .any(|report| report.subjects.contains(subject))
     }
+
+    pub(super) fn sends_subject(&self, step: usize, subject: &Subject) -> bool {
+        find_unique_id(subject).is_some_and(|id| self.sends_id(step, &id))
+    }
+
+    fn sends_id(&self, step: usize, id: &str) -> bool {
+        self.list_sent(step)
+            .any(|message| is_about(&message.text, id))
+    }
+
+    /// Returns the steps of nodes whose message, timer or output has the id of `subject`.
+    pub(super) fn list_steps_of_subject(&self, subject: &Subject) -> Vec<usize> {
+        let Some(id) = find_unique_id(subject) else {
+            return Vec::new();
+        };
+
+        let has_id = |&step: &usize| {
+            let input = match self.find_received_message(step) {
+                Some((_, message)) => &message.text,
+                None => &self.steps[step].text,
+            };
+            self.steps[step].lane < self.nodes && (is_about(input, &id) || self.sends_id(step, &id))
+        };
+        (0..self.steps.len()).filter(has_id).collect()
+    }
+}
+
+/// A plain number or the name of a node occurs in unrelated texts, but an id such as `C0.1.8` does not.
+fn find_unique_id(subject: &Subject) -> Option<String> {
+    let name = subject.to_string();
+    let (_, id) = name.rsplit_once(' ')?;
+
+    let has_structure =
+        id.contains(|c: char| c.is_ascii_punctuation()) && id.contains(char::is_alphanumeric);
+    has_structure.then(|| id.to_owned())
+}
+
+/// A list, such as a batch of log entries, only transports its items.
+fn is_about(text: &str, id: &str) -> bool {
+    let (outside, _) = text.split_once('[').unwrap_or((text, ""));
+    contains_word(outside, id)
 }
 
 impl Provenance<'_> {
@@ -66,7 +98,7 @@ impl Provenance<'_> {
             self.add_report(report, rank);
         }
 
-        self.follow_reporters(&reports);
+        self.follow_reporters(subject, &reports);
     }
 
     /// The replicas of a group repeat each report of their leader.
@@ -90,8 +122,30 @@ impl Provenance<'_> {
         self.add(report.origin.created_in, rank, effect);
     }
 
+    /// Follows the last record that the node wrote about the subject before its `restart`.
+    fn follow_last_record(&mut self, subject: &Subject, restart: usize) {
+        let recording = self.recording;
+        let Some(id) = find_unique_id(subject) else {
+            return;
+        };
+
+        let is_record = |change: &&Change| {
+            matches!(change.part, Part::Record(..))
+                && change.lane == recording.steps[restart].lane
+                && change.step < restart
+                && change
+                    .content()
+                    .is_some_and(|record| contains_word(record, &id))
+                && recording.states.is_append(recording, change)
+        };
+        if let Some(record) = self.list_changes().iter().rfind(is_record) {
+            self.add_change(record, Rank::Origin);
+            self.follow_record(record, &id, restart, Rank::Origin);
+        }
+    }
+
     /// A restart or a failover can lose what a node knew of the subject, and no node reports that.
-    fn follow_reporters(&mut self, reports: &[&Observation]) {
+    fn follow_reporters(&mut self, subject: &Subject, reports: &[&Observation]) {
         let recording = self.recording;
         let mut first_steps = BTreeMap::new();
         for report in reports {
@@ -108,6 +162,7 @@ impl Provenance<'_> {
             if recording.steps[step].is_restart && has_reported && restarted.insert(lane) {
                 let rank = self.rank_damage(step);
                 self.add_start(step, rank);
+                self.follow_last_record(subject, step);
             }
         }
 

@@ -33,7 +33,7 @@ pub(super) enum Topic {
     Stall(SimTime),
     /// The cluster, from the start of its last fault on.
     Recovery(SimTime),
-    /// The journal that the node of this lane no longer compacts.
+    /// The journal that the node of this lane no longer compacts, or cannot read.
     Journal(usize),
     /// The last of the endless elections, whose candidate appeared in this step.
     Election(usize),
@@ -53,7 +53,12 @@ pub(super) struct FollowedKey {
 
 impl Topic {
     pub(super) fn of_lost_part(cause: &Cause) -> Option<Self> {
-        Some(Topic::LostPart(cause.nodes.first()?.index(), cause.part?))
+        let lane = cause.nodes.first()?.index();
+        Some(
+            cause
+                .part
+                .map_or(Topic::Journal(lane), |part| Topic::LostPart(lane, part)),
+        )
     }
 
     /// `violating` is the observation that has violated an invariant.

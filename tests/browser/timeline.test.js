@@ -52,6 +52,18 @@ testPage("a click on an operation shows the messages that caused it", staleRead,
 const forgottenVote = createPage("run", "bugs/raft/vote-not-persisted");
 const readStateRows = (page, selector) => page.locator(`.state ${selector}`).evaluateAll((rows) => rows.map((row) => [...row.cells].map((cell) => cell.textContent)));
 
+testPage("the page opens at the faulty step", forgottenVote, "", async (page) => {
+  assert.match(await page.textContent("#selection"), /n2: received RequestVote from n1/);
+  assert.deepEqual((await readStateRows(page, "tr.changed")).find(([name]) => name === "vote"), ["vote", "None", "Some(n1)"]);
+});
+
+testPage("idle time is folded away", staleRead, "", async (page) => {
+  const [from, to] = await readPeriod(page);
+  const folded = await page.evaluate(() => folds.map(([start, end]) => ({ time: end - start, share: (toX(end) - toX(start)) / view.width })));
+  const sum = (name) => folded.reduce((sum, fold) => sum + fold[name], 0);
+  assert.ok(sum("time") > 0.7 * (to - from) && sum("share") < 0.2, JSON.stringify(folded));
+});
+
 testPage("a click on an event shows the state before and after it", forgottenVote, "", async (page) => {
   await page.getByText("n2 restarted, and had vote").click();
   await page.waitForSelector(".state");

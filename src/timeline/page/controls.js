@@ -19,8 +19,8 @@ function update() {
 function select(item, { reveals = true } = {}) {
   view.selected = item;
   if (item && reveals) reveal(item);
-  fillSelection();
   update();
+  return fillSelection();
 }
 
 /** The address has times in seconds, or numbers of events if the history has no times. */
@@ -56,7 +56,14 @@ function readAddress() {
     showFailure();
   }
   const items = ["step", "message", "operation", "fault"].map((type) => ({ type, index: parseInt(fields.get(type)) }));
+  if (location.hash.length <= 1 && summary.focus !== null) return openAtFocus();
   select(items.find(({ type, index }) => index >= 0 && index < countItems(type)) ?? null, { reveals: !(from < to) });
+}
+
+/** Selects the step that the explanation suspects most, and scrolls to its sentence. */
+async function openAtFocus() {
+  await select({ type: "step", index: summary.focus });
+  document.querySelector(".sentence.current")?.scrollIntoView({ block: "nearest" });
 }
 
 function showAll() {
@@ -213,11 +220,12 @@ async function startPage() {
   Object.assign(view, { width: byId("lanes").clientWidth, height: byId("lanes").clientHeight });
   connectKeysAndButtons();
   connectPointer();
-  readAddress();
+  const opened = readAddress();
   adaptToWindow();
   onhashchange = readAddress;
   new ResizeObserver(adaptToWindow).observe(byId("stage"));
   matchMedia("(prefers-color-scheme: dark)").onchange = adaptToWindow;
+  await opened;
   performance.mark("ready");
   document.body.dataset.state = "ready";
 }

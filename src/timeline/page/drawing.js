@@ -79,6 +79,7 @@ function drawFrame() {
   drawMessages(period);
   drawOperations(period);
   drawSteps();
+  if (view.axis === stretchedAxis) drawFolds(period);
   drawHighlights(period);
   drawLaneNames();
   pen.restore();
@@ -86,6 +87,24 @@ function drawFrame() {
   drawAxis(ticks);
   drawFaults(period);
   drawOverview(period);
+}
+
+/** A fold opens when the user zooms in on it. */
+const MAX_FOLD_WIDTH = 90;
+
+function drawFolds(period) {
+  for (const [start, end] of folds) {
+    const span = findSpan(start, end, period);
+    if (!span || toX(end) - toX(start) > MAX_FOLD_WIDTH) continue;
+    const [x, width] = span;
+    fillBox(colors.paper, x, 0, width, view.lanesHeight);
+    for (const edge of [x, x + width]) fillBox(colors.line, Math.round(edge), 0, 1, view.lanesHeight);
+    pen.save();
+    pen.translate(x + width / 2, view.scroll + 6);
+    pen.rotate(Math.PI / 2);
+    if (width >= 8) fillText(colors.faint, `${formatDuration(end - start)} folded`, 0, 0);
+    pen.restore();
+  }
 }
 
 function chooseStretchedTicks(gap) {

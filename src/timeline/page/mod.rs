@@ -133,6 +133,7 @@ fn create_summary(
         "countsEvents": recording.counts_history_events,
         "textsPerBlock": TEXTS_PER_BLOCK,
         "failedAt": explanation.failed_at.map(SimTime::as_ns),
+        "focus": explanation.focus.map(|(_, step)| step),
         "sentences": sentences,
         "contradicting": explanation.contradicting,
         "causes": explanation.messages,

@@ -84,7 +84,8 @@ function drawFailureShare() {
 async function fillSelection() {
   const item = view.selected, panel = byId("selection");
   for (const element of byId("sections").querySelectorAll(".sentence")) {
-    element.classList.toggle("current", isSameItem(itemOfElement.get(element), item));
+    const own = itemOfElement.get(element), isOfStep = own && item?.type === "step" && findStepAtNode(own) === item.index;
+    element.classList.toggle("current", Boolean(isOfStep) || isSameItem(own, item));
   }
   if (!item) return void (panel.hidden = true);
   const receiver = item.type === "message" ? messages.receiver[item.index] : -1;

@@ -29,13 +29,28 @@ const firstTime = summary.start, lastTime = Math.max(summary.end, summary.start 
 const keyTimes = [...new Set(summary.keyTimes.map((time) => clamp(time, firstTime, lastTime)))];
 const linearAxis = new Axis([firstTime, lastTime], [0, 1]);
 
-/** A message takes a millisecond and a fault lasts for seconds. Logarithmic gaps make both visible at once. */
+/** A gap between the events of the explanation is idle if it is this many times as long as a short one. */
+const IDLE_RATIO = 40, FOLD_WIDTH = 0.5;
+
+/** The periods `[start, end]` that the stretched axis folds away. */
+const folds = [];
+
+/** A message takes a millisecond and a fault lasts for seconds. Logarithmic gaps and folds make both visible at once. */
 function createStretchedAxis() {
-  const gaps = keyTimes.slice(1).map((time, i) => time - keyTimes[i]);
-  const median = [...gaps].sort((a, b) => a - b)[gaps.length >> 1];
+  const gaps = keyTimes.slice(1).map((time, i) => time - keyTimes[i]).sort((a, b) => a - b);
+  const median = gaps[(gaps.length - 1) >> 1], short = Math.max(gaps[gaps.length >> 2], 250_000);
   const measure = (gap) => 0.35 + Math.log10(1 + (3 * gap) / median);
-  const times = [keyTimes[0] - median, ...keyTimes, keyTimes.at(-1) + median], positions = [0];
-  times.slice(1).forEach((time, i) => positions.push(positions[i] + measure(time - times[i])));
+  const times = [keyTimes[0] - median], positions = [0];
+  const addKnot = (time, width) => (times.push(time), positions.push(positions.at(-1) + width));
+  keyTimes.forEach((time, i) => {
+    const last = times.at(-1);
+    // A history has no steps, and its operations need their width.
+    if (i === 0 || summary.nodes === 0 || time - last < IDLE_RATIO * short) return addKnot(time, measure(time - last));
+    // The margins show the messages of the two events.
+    folds.push([last + 2 * short, time - 2 * short]);
+    for (const knot of [...folds.at(-1), time]) addKnot(knot, FOLD_WIDTH);
+  });
+  addKnot(keyTimes.at(-1) + median, measure(median));
   const width = positions.at(-1), slope = width / Math.max(times.at(-1) - times[0], (lastTime - firstTime) / 8);
   const [before, after] = [times[0] - firstTime, lastTime - times.at(-1)].map((gap) => Math.max(gap, median));
   const outer = [-Math.max(1, before * slope), width + Math.max(1, after * slope)];
@@ -113,10 +128,15 @@ function findReadablePeriod(time) {
   return [time - half, time + half];
 }
 
+/** The number of events of the explanation that the first view has room for. */
+const READABLE_KEY_TIMES = 48;
+
 function showFailure() {
   if (stretchedAxis) {
     view.axis = stretchedAxis;
-    showPeriod(keyTimes[0], keyTimes.at(-1), 0.07);
+    const focus = keyTimes.indexOf(steps.time[summary.focus]), count = focus < 0 ? keyTimes.length : Math.min(keyTimes.length, READABLE_KEY_TIMES);
+    const first = clamp(focus - (count >> 1), 0, keyTimes.length - count);
+    showPeriod(keyTimes[first], keyTimes[first + count - 1], 0.07);
   } else if (summary.failedAt !== null) {
     showPeriod(...findReadablePeriod(summary.failedAt));
   }

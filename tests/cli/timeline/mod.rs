@@ -6,6 +6,7 @@ mod causes;
 mod chrome_flows;
 mod commands;
 mod explanations;
+mod faulty_steps;
 mod histories;
 mod lost_messages;
 mod own_protocol;
