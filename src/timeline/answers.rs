@@ -187,6 +187,9 @@ impl<'a> Explanation<'a> {
                 operation.label
             );
             self.list_distinct_steps(heading, &steps);
+
+            let text = "If the response has waited for the records, a checkpoint or the recovery loses them.";
+            self.add(1, text.to_owned(), None);
         }
     }
 }

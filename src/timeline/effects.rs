@@ -14,7 +14,7 @@ use crate::base::SortIndirectly;
 use crate::process::StateDescription;
 
 const MAX_EFFECTS_OF_KIND: usize = 3;
-const MAX_EFFECT_CHARACTERS: usize = 100;
+const MAX_EFFECT_CHARACTERS: usize = 140;
 
 /// The indices of the messages and observations, in the order of the steps that made them.
 #[derive(Default)]

@@ -6,14 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::effects::{EffectKind, Handler};
-use super::explanation::{Explanation, format_time};
+use super::explanation::{Explanation, Subject, format_time, quote};
 use super::provenance::Rank;
 use super::recording::{Delivery, Recording, Step};
 use super::states::{LAST_APPLIED, Part};
 use super::trails::describe_repetitions;
 use crate::base::{SimDuration, SimTime, SortIndirectly};
 use crate::history::Completion;
-use crate::monitor::Cause;
+use crate::monitor::{Cause, Role};
 
 const MAX_HANDLERS: usize = 6;
 const MAX_STOPPED_TIMERS: usize = 2;
@@ -26,9 +26,13 @@ const MIN_FINAL_PERIOD: SimDuration = SimDuration::from_ms(500);
 enum Behaviour {
     /// No step of the handler had an effect in the whole run.
     Inert,
-    /// The handler lacks an effect that it had before the final period, or did not run before it.
+    /// The handler lacks an effect that it had before the final period, or hardly ran before it.
     Changed,
+    /// The handler ran only before the final period, and never had an effect or never ran again.
+    Ended,
     Usual,
+    /// A timer that fires without an effect.
+    Idle,
 }
 
 struct RunningHandler {
@@ -58,10 +62,7 @@ impl Explanation<'_> {
 
         self.explain_open_work(cause, first_step);
         if let Some(step) = self.find_waiting_request(since, stalled_since) {
-            self.explain_trail(
-                "The path of a request that did not succeed:".to_owned(),
-                step,
-            );
+            self.explain_waiting_request(step);
         }
 
         self.list_running_handlers(since, first_step);
@@ -92,7 +93,31 @@ impl Explanation<'_> {
         self.list_distinct_steps(heading, &steps);
     }
 
-    /// Prefers a request without a response to a refused one, and then one that no fault has hit.
+    fn explain_waiting_request(&mut self, arrival: usize) {
+        let recording = self.recording;
+        self.explain_trail(
+            "The path of a request that did not succeed:".to_owned(),
+            arrival,
+        );
+
+        // A request without an effect may wait in a queue behind an earlier one.
+        let is_effective = |&step: &usize| {
+            recording.steps[step].lane == recording.steps[arrival].lane
+                && recording.find_handler(step) == recording.find_handler(arrival)
+                && !recording.list_effect_kinds(step).is_empty()
+        };
+        if let Some(step) = (0..=arrival)
+            .rfind(is_effective)
+            .filter(|&step| step < arrival)
+        {
+            self.explain_trail(
+                "The path of the last such request that had an effect:".to_owned(),
+                step,
+            );
+        }
+    }
+
+    /// Prefers a request that no fault has hit, then one without a response, then one to a leader.
     fn find_waiting_request(
         &self,
         since: SimTime,
@@ -135,6 +160,8 @@ impl Explanation<'_> {
             let is_passed_on = recording
                 .list_sent(step)
                 .any(|sent| sent.to < recording.nodes);
+            let role = recording.find_role(request.to, request.ended);
+            let is_to_leader = role.is_some_and(|role| role.role == Role::Leader);
             let distance = request.ended.as_ns().abs_diff(since.as_ns());
 
             let priority = (
@@ -142,6 +169,7 @@ impl Explanation<'_> {
                 request.ended < since,
                 is_answered,
                 !is_passed_on,
+                !is_to_leader,
                 distance,
             );
             candidates.push((priority, step));
@@ -154,9 +182,20 @@ impl Explanation<'_> {
         let recording = self.recording;
         let lagging = recording.find_lagging_node(first_step);
 
+        // Where outputs wait for syncs, a sync needs no effect of its own.
+        let mut origins = recording
+            .messages
+            .iter()
+            .filter_map(|message| message.origin);
+        let are_syncs_used =
+            origins.any(|origin| recording.steps[origin.released_in].kind == "durable");
+        let is_listed = |kind: &str| {
+            ["message", "timer"].contains(&kind) || (kind == "durable" && !are_syncs_used)
+        };
+
         let mut steps_by_handler: BTreeMap<Handler, Vec<usize>> = BTreeMap::new();
         for (index, step) in recording.steps.iter().enumerate() {
-            if step.lane < recording.nodes && ["message", "timer"].contains(&step.kind) {
+            if step.lane < recording.nodes && is_listed(step.kind) {
                 let handler = recording.find_handler(index);
                 steps_by_handler.entry(handler).or_default().push(index);
             }
@@ -175,9 +214,11 @@ impl Explanation<'_> {
         };
         handlers.retain(|handler| handler.behaviour < Behaviour::Usual || !is_shown(handler));
         handlers.sort_indirectly_by_key(|handler| (handler.behaviour, handler.example));
+        let idle = handlers
+            .split_off(handlers.partition_point(|handler| handler.behaviour < Behaviour::Idle));
         handlers.truncate(MAX_HANDLERS);
 
-        let Some(first) = handlers.first() else {
+        let Some(first) = handlers.first().or(idle.first()) else {
             return;
         };
         let rank = if first.behaviour == Behaviour::Inert {
@@ -189,12 +230,33 @@ impl Explanation<'_> {
 
         self.add(
             0,
-            format!("What the handlers have done since {}:", format_time(since)),
+            format!(
+                "What the handlers do, counted since {}:",
+                format_time(since)
+            ),
             None,
         );
         handlers.sort_indirectly_by_key(|handler| handler.example);
         for handler in handlers {
             self.add_step_with_effects(handler.example, &handler.note);
+        }
+
+        let describe = |handler: &RunningHandler| {
+            let Step {
+                text, time, lane, ..
+            } = &recording.steps[handler.example];
+            format!(
+                "{} of {} at {}{}",
+                quote(text),
+                recording.lane_names[*lane],
+                format_time(*time),
+                handler.note
+            )
+        };
+        if let Some(first) = idle.first() {
+            let timers: Vec<String> = idle.iter().take(MAX_HANDLERS).map(describe).collect();
+            let text = format!("These timers did nothing visible: {}.", timers.join("; "));
+            self.add(1, text, Some(Subject::Step(first.example)));
         }
     }
 
@@ -230,7 +292,7 @@ impl Explanation<'_> {
     }
 }
 
-/// `steps` are all steps of one handler. Returns `None` if it did not run from `first_step` on.
+/// `steps` are all steps of one handler. The final period begins at `first_step`.
 fn summarize_handler(
     recording: &Recording,
     steps: &[usize],
@@ -249,6 +311,9 @@ fn summarize_handler(
     let is_inert = steps
         .iter()
         .all(|&step| recording.list_effect_kinds(step).is_empty());
+    if later.is_empty() {
+        return summarize_ended_handler(recording, steps, is_inert);
+    }
     if later.iter().any(concerns_lagging) {
         later.retain(concerns_lagging);
     }
@@ -261,10 +326,12 @@ fn summarize_handler(
             .push(step);
     }
 
-    // A handler that acts at times has a reason to do nothing at others.
-    let (_, typical) = alike
+    // Of the frequent behaviours, the one with the most effects says the most.
+    let max_count = alike.values().map(Vec::len).max()?;
+    let frequent = alike
         .iter()
-        .max_by_key(|(effects, steps)| (!effects.is_empty() && steps.len() > 1, steps.len()))?;
+        .filter(|(_, steps)| 3 * steps.len() >= max_count);
+    let (_, typical) = frequent.max_by_key(|(effects, _)| effects.len())?;
     let example = typical[typical.len() / 2];
     let mut note = describe_repetitions(recording, typical);
 
@@ -286,7 +353,9 @@ fn summarize_handler(
         let missing: Vec<String> = missing.map(EffectKind::describe).collect();
         note += &format!(" Earlier, this handler also {}.", missing.join(", "));
         Behaviour::Changed
-    } else if earlier.len() < typical.len() || concerns_lagging(&example) {
+    } else if present.is_empty() && recording.steps[example].kind == "timer" {
+        Behaviour::Idle
+    } else if 10 * earlier.len() < typical.len() || concerns_lagging(&example) {
         Behaviour::Changed
     } else {
         Behaviour::Usual
@@ -296,6 +365,38 @@ fn summarize_handler(
         behaviour,
         example,
         note,
+    })
+}
+
+fn summarize_ended_handler(
+    recording: &Recording,
+    steps: &[usize],
+    is_inert: bool,
+) -> Option<RunningHandler> {
+    let example = *steps.last()?;
+    let last = &recording.steps[example];
+
+    // A timer that does not set itself again fires once after each start.
+    let starts = recording
+        .steps
+        .iter()
+        .filter(|step| step.lane == last.lane && step.kind == "start");
+    let own = steps
+        .iter()
+        .filter(|&&step| recording.steps[step].lane == last.lane);
+    let is_single =
+        own.count() <= starts.count() && recording.list_effect_kinds(example).is_empty();
+
+    let note = match last.kind {
+        "timer" if is_single => " This timer never fired again.",
+        "message" | "durable" if is_inert => " No such step had a visible effect in the run.",
+        _ => return None,
+    };
+
+    Some(RunningHandler {
+        behaviour: Behaviour::Ended,
+        example,
+        note: note.to_owned(),
     })
 }
 

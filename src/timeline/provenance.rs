@@ -107,6 +107,9 @@ impl Explanation<'_> {
             None => {}
         }
 
+        if let Some(Topic::Entry { lane, .. } | Topic::Node(lane)) = topic {
+            provenance.follow_recent_rewrite(lane, first_step);
+        }
         if let Some(reading) = self.reading {
             provenance.follow_reading(reading);
         }
@@ -513,6 +516,19 @@ impl<'a> Provenance<'a> {
             } else if is_latest || (covers && !covered) {
                 self.add_change(change, Rank::Context);
             }
+        }
+    }
+
+    /// A compaction changes the log in memory, and the node reports nothing about it.
+    fn follow_recent_rewrite(&mut self, lane: usize, first_step: usize) {
+        let recording = self.recording;
+        let is_recent = |step: &usize| {
+            (first_step..=self.last_step).contains(step) && recording.steps[*step].lane == lane
+        };
+
+        let mut rewrites = recording.states.rewrites.iter().map(|(step, _)| *step);
+        if let Some(step) = rewrites.rfind(is_recent) {
+            self.add(step, Rank::Context, "compacted its journal".to_owned());
         }
     }
 

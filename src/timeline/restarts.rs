@@ -185,9 +185,21 @@ impl<'a> Provenance<'a> {
                 .content()
                 .is_some_and(|text| contains_word(text, value))
         };
+        let is_variable = matches!(origin.part, Part::Durable(..));
+
         match (records.iter().rfind(has_value), records.last()) {
-            (Some(record), _) => self.follow_record(record, value, restart, Rank::Cause),
-            (None, Some(record)) => self.follow_record(record, value, restart, Rank::Origin),
+            (Some(record), _) if is_variable => {
+                self.follow_record(record, value, restart, Rank::Cause)
+            }
+            // A snapshot rightly replaces the entries that it covers.
+            (Some(record), _) => self.follow_record(record, value, restart, Rank::Damage),
+            (None, Some(record)) => {
+                if is_variable {
+                    let effect = format!("no record of this step shows {}", quote(value));
+                    self.add(origin.step, Rank::Damage, effect);
+                }
+                self.follow_record(record, value, restart, Rank::Origin);
+            }
             (None, None) => {}
         }
     }
@@ -218,6 +230,12 @@ impl<'a> Provenance<'a> {
                 && recording.steps[step].lane == record.lane
         };
 
+        // If the disk itself has lost records, a checkpoint may have been complete.
+        let mut at_restart = states.list_changes_of_step(restart).iter();
+        let has_lost_records = restart <= self.last_step
+            && at_restart.any(|change| matches!(change.part, Part::Record(..)));
+        let rank = if has_lost_records { Rank::Origin } else { rank };
+
         for &(step, _) in states.rewrites.iter().filter(is_between) {
             let records = read_journal(step);
             if let Some(copy) = find_copy(&records, text, value) {
@@ -226,7 +244,11 @@ impl<'a> Provenance<'a> {
             }
 
             // A shortened record may have the value in its omitted part.
-            let is_sure = !records.iter().any(|record| record.contains('…'));
+            let is_whole = |record: &&str| !record.contains('…');
+            let is_sure = records.iter().all(is_whole)
+                || records
+                    .iter()
+                    .any(|record| is_whole(record) && have_same_kind(record, text));
             let effect = format!(
                 "replaced its records by {}, which do not show {}",
                 quote_records(&records),
@@ -244,7 +266,10 @@ impl<'a> Provenance<'a> {
         }
 
         let records = read_journal(restart);
-        let Some(place) = records.iter().rposition(|own| *own == text) else {
+        let Some(place) = records
+            .iter()
+            .rposition(|own| *own == text && contains_word(own, value))
+        else {
             return;
         };
 
@@ -269,13 +294,15 @@ impl<'a> Provenance<'a> {
 /// A number alone occurs in unrelated records, so its record must also be of the same kind.
 fn find_copy<'r>(records: &[&'r str], original: &str, value: &str) -> Option<&'r str> {
     let is_number = value.chars().all(|c| c.is_ascii_digit());
-    let name_kind = |record: &str| record.split(['{', ':']).next().map(str::to_owned);
 
     records.iter().copied().rfind(|record| {
         *record == original
-            || (contains_word(record, value)
-                && (!is_number || name_kind(record) == name_kind(original)))
+            || (contains_word(record, value) && (!is_number || have_same_kind(record, original)))
     })
+}
+
+fn have_same_kind(record: &str, other: &str) -> bool {
+    record.split('{').next() == other.split('{').next()
 }
 
 fn quote_records(records: &[&str]) -> String {

@@ -10,7 +10,7 @@ use super::recording::{Cause, Delivery, Recording};
 use crate::monitor::Subject;
 
 const MAX_VISITED_STEPS: usize = 200;
-const MAX_LISTED_STEPS: usize = 8;
+const MAX_LISTED_STEPS: usize = 9;
 
 impl Recording {
     /// Returns `first` and the steps of nodes that it has caused, in ascending order. A branch ends
@@ -96,8 +96,21 @@ impl Explanation<'_> {
     pub(super) fn list_distinct_steps(&mut self, heading: String, steps: &[usize]) {
         let recording = self.recording;
 
+        if steps
+            .first()
+            .is_some_and(|first| self.trail_steps.contains(first))
+        {
+            return;
+        }
+
+        // The node that began the work may wait for its own sync.
+        let own_sync = steps.first().and_then(|&first| recording.find_sync(first));
+
         let mut alike: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-        for &step in steps.iter().filter(|&&step| !recording.is_plain_sync(step)) {
+        for &step in steps
+            .iter()
+            .filter(|&&step| Some(step) == own_sync || !recording.is_plain_sync(step))
+        {
             let kind = (
                 recording.find_handler(step),
                 recording.list_effect_kinds(step),
@@ -107,7 +120,6 @@ impl Explanation<'_> {
 
         let alike: BTreeSet<Vec<usize>> = alike.into_values().collect();
         let mut alike: Vec<Vec<usize>> = alike.into_iter().collect();
-        alike.retain(|steps| !self.trail_steps.contains(&steps[0]));
 
         // Each handler keeps one step for as long as possible. After that, the end of a trail counts.
         while alike.len() > MAX_LISTED_STEPS {

@@ -42,7 +42,7 @@ testPage("a click on an operation shows the messages that caused it", staleRead,
   const impossible = await page.evaluate(() => summary.contradicting.at(-1));
   const { x1, x2, y1 } = (await listDrawn(page, "operation")).findLast((bar) => bar.index === impossible);
   await page.click("#lanes", { position: { x: (x1 + x2) / 2, y: y1 } });
-  await page.waitForSelector("#selection");
+  await page.waitForSelector("#selection >> text=c4: read");
   assert.match(await page.textContent("#selection"), /c4: read → 133.*n0 → c4: Done.*Some\(133\).*c4 → n0: Read.*c4: timer/s);
   assert.match(await page.textContent(".current"), /This result is impossible/);
   await page.keyboard.press("Escape");
@@ -64,7 +64,7 @@ testPage("idle time is folded away", staleRead, "", async (page) => {
   assert.ok(sum("time") > 0.7 * (to - from) && sum("share") < 0.2, JSON.stringify(folded));
 });
 
-testPage("a click on an event shows the state before and after it", forgottenVote, "", async (page) => {
+testPage("a click on an event shows the state before and after it", forgottenVote, "#at=1", async (page) => {
   await page.getByText("n2 restarted, and had vote").click();
   await page.waitForSelector(".state");
   const changed = await readStateRows(page, "tr.changed");
@@ -74,7 +74,7 @@ testPage("a click on an event shows the state before and after it", forgottenVot
   assert.match((await readStateRows(page, "tbody tr")).find(([name]) => name === "entry 1")[1], /^Noop \(term \d\)$/);
 });
 
-testPage("the state of a node is text", forgottenVote, "", async (page) => {
+testPage("the state of a node is text", forgottenVote, "#at=1", async (page) => {
   const markup = "<img src=x onerror=alert(3)>";
   await page.evaluate((markup) => stateBlocks.set(2, { parts: [["log", markup]], step: [0], part: [0], value: [markup] }), markup);
   await page.getByText("n2 restarted, and had vote").click();

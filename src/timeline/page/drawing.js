@@ -97,7 +97,7 @@ function drawFolds(period) {
     const span = findSpan(start, end, period);
     if (!span || toX(end) - toX(start) > MAX_FOLD_WIDTH) continue;
     const [x, width] = span;
-    fillBox(colors.paper, x, 0, width, view.lanesHeight);
+    fillBox(colors.paper, x, 0, width, view.lanesHeight, 0.7);
     for (const edge of [x, x + width]) fillBox(colors.line, Math.round(edge), 0, 1, view.lanesHeight);
     pen.save();
     pen.translate(x + width / 2, view.scroll + 6);

@@ -18,8 +18,8 @@ use atropos::timeline::{PageNotes, Timeline};
 
 use super::{read_columns, read_summary};
 
-const MAX_LINES: usize = 40;
-const MAX_STEPS: usize = 20;
+const MAX_LINES: usize = 50;
+const MAX_STEPS: usize = 25;
 
 /// The explanations of these bugs lack the first changed step. A bug that acts on each vote or
 /// read, for example, first changes a step that does no harm.
@@ -33,7 +33,6 @@ const MISSED: &[&str] = &[
     "primary-secondary/forgets-epoch",
     "primary-secondary/reads-unfenced",
     "raft/commits-old-terms",
-    "raft/fixed-timeout",
     "raft/reads-unconfirmed",
     "raft/term-not-persisted",
     "sharded/stale-metrics",

@@ -51,7 +51,7 @@ fn replay_of_a_stall_begins_before_its_fault() {
         "The last successful write ended at 1.068201s.",
         "A fault had begun at 1s: partition: n2 cut off from n0, n1.",
         "History of the stall:",
-        "n2 handled the end of a sync, and became candidate in term 3.",
+        "n2 received the admin command `Campaign`, and became candidate in term 3.",
     ] {
         assert!(out.contains(sentence), "{sentence}\n{out}");
     }

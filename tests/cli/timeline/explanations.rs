@@ -11,7 +11,7 @@ use atropos::timeline::PageNotes;
 use super::{read_columns, record};
 use crate::folder::Folder;
 
-fn explain(folder: &Folder, scenario: &str) -> String {
+pub(super) fn explain(folder: &Folder, scenario: &str) -> String {
     let out = folder.atropos(&format!("run {scenario} --verbose")).out;
     let (_, rest) = out
         .split_once("\nexplanation\n")

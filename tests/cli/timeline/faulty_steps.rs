@@ -9,6 +9,7 @@ use atropos::timeline::PageNotes;
 
 use super::explanations::assert_contains_in_order;
 use super::{read_summary, record};
+use crate::folder::Folder;
 
 /// Returns the explanation, and the sentences about the step at which the page opens.
 fn explain(registry: &Registry, scenario: &str) -> (String, String) {
@@ -272,7 +273,7 @@ fn open_work_is_followed_from_the_step_that_began_it() {
 
 #[test]
 fn silent_node_shows_the_step_that_set_no_timer() {
-    let (text, _) = explain_bug("raft/stands-once");
+    let text = super::explanations::explain(&Folder::new("silent"), "bugs/raft/stands-once");
     assert_contains_in_order(
         &text,
         &[
@@ -280,4 +281,17 @@ fn silent_node_shows_the_step_that_set_no_timer() {
             "handled the timer `Election`",
         ],
     );
+}
+
+#[test]
+fn record_without_the_value_points_to_its_write() {
+    let (text, focus) = explain_bug("raft/vote-not-persisted");
+    assert_contains_in_order(
+        &focus,
+        &[
+            "n2 received `RequestVote`",
+            "no record of this step shows `Some(n1)`",
+        ],
+    );
+    assert!(!text.contains("still had the record"), "{text}");
 }
