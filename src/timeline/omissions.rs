@@ -16,7 +16,6 @@ use crate::history::Completion;
 use crate::monitor::{Cause, Role};
 
 const MAX_HANDLERS: usize = 6;
-const MAX_STOPPED_TIMERS: usize = 2;
 const MAX_MISSING_EFFECTS: usize = 3;
 /// A shorter period can lack the timeouts of the nodes.
 const MIN_FINAL_PERIOD: SimDuration = SimDuration::from_ms(500);
@@ -260,12 +259,13 @@ impl Explanation<'_> {
         }
     }
 
-    /// A node that no longer runs any timer cannot retry. Its last effective step had to set one.
+    /// A node that no longer runs any timer cannot retry. Its last timer or a later step had to set one.
     fn list_stopped_timers(&mut self, first_step: usize) {
         let recording = self.recording;
         let middle = first_step.midpoint(recording.steps.len());
 
-        let mut stopped = Vec::new();
+        let mut last_timer = None;
+        let mut last_step = None;
         for lane in 0..recording.nodes {
             let own = (0..recording.steps.len()).rev();
             let mut own = own.filter(|&step| recording.steps[step].lane == lane);
@@ -276,15 +276,22 @@ impl Explanation<'_> {
                 continue;
             }
 
+            let timer = own
+                .clone()
+                .find(|&step| ["timer", "start"].contains(&recording.steps[step].kind));
             let last = own.find(|&step| match recording.steps[step].kind {
                 "message" => !recording.list_effect_kinds(step).is_empty(),
                 kind => ["timer", "start", "crash"].contains(&kind),
             });
-            stopped.extend(last.filter(|&step| recording.steps[step].kind != "crash"));
+
+            if last.is_some_and(|step| recording.steps[step].kind != "crash") {
+                last_timer = last_timer.max(timer);
+                last_step = last_step.max(last);
+            }
         }
 
-        stopped.sort_unstable();
-        stopped.drain(..stopped.len().saturating_sub(MAX_STOPPED_TIMERS));
+        let mut stopped: Vec<usize> = last_timer.into_iter().chain(last_step).collect();
+        stopped.dedup();
         self.list_distinct_steps(
             "After these steps, no timer of their node fired:".to_owned(),
             &stopped,

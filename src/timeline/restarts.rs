@@ -179,7 +179,7 @@ impl<'a> Provenance<'a> {
             self.add_disk_fault(fault, Rank::Origin);
         }
 
-        let value = origin.content().unwrap_or_default();
+        let value = unwrap_optional_struct(origin.content().unwrap_or_default());
         let has_value = |record: &&&Change| {
             record
                 .content()
@@ -230,11 +230,15 @@ impl<'a> Provenance<'a> {
                 && recording.steps[step].lane == record.lane
         };
 
-        // If the disk itself has lost records, a checkpoint may have been complete.
+        // If the disk itself has lost the checkpoint, its content does not matter.
         let mut at_restart = states.list_changes_of_step(restart).iter();
-        let has_lost_records = restart <= self.last_step
-            && at_restart.any(|change| matches!(change.part, Part::Record(..)));
-        let rank = if has_lost_records { Rank::Origin } else { rank };
+        let is_checkpoint_lost = restart <= self.last_step
+            && at_restart.any(|change| change.part == Part::Record(journal, 0));
+        let rank = if is_checkpoint_lost {
+            Rank::Origin
+        } else {
+            rank
+        };
 
         for &(step, _) in states.rewrites.iter().filter(is_between) {
             let records = read_journal(step);
@@ -289,6 +293,16 @@ impl<'a> Provenance<'a> {
             self.add(record.step, rank.min(Rank::Damage), effect);
         }
     }
+}
+
+/// A record often has a struct without the `Some` of its variable.
+fn unwrap_optional_struct(value: &str) -> &str {
+    let inner = value
+        .strip_prefix("Some(")
+        .and_then(|rest| rest.strip_suffix(')'));
+    inner
+        .filter(|inner| inner.contains(['{', '(']))
+        .unwrap_or(value)
 }
 
 /// A number alone occurs in unrelated records, so its record must also be of the same kind.
