@@ -54,7 +54,7 @@ const readStateRows = (page, selector) => page.locator(`.state ${selector}`).eva
 
 testPage("the page opens at the faulty step", forgottenVote, "", async (page) => {
   assert.match(await page.textContent("#selection"), /n2: received RequestVote from n1/);
-  assert.deepEqual((await readStateRows(page, "tr.changed")).find(([name]) => name === "vote"), ["vote", "None", "Some(n1)"]);
+  assert.deepEqual((await readStateRows(page, "tr.changed")).find(([name]) => name === "vote"), ["vote", "Some(n0)", "Some(n1)"]);
 });
 
 testPage("idle time is folded away", staleRead, "", async (page) => {
