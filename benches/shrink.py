@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Shrinks a failing seed of each of 40 planted bugs, and prints the table results/reference/shrink.csv.
+"""Shrinks a failing seed of 40 planted bugs, and ten failures of liveness. Prints results/reference/shrink.csv.
 
     cargo build --release
     benches/shrink.py target/release > results/reference/shrink.csv
 
 Each shrunk file runs ten times in an empty folder, and must fail with the kind of failure of the original run.
+The argument is a folder with the program `atropos`, or the program itself.
 """
 
 import csv
@@ -34,6 +35,14 @@ BUGS = """
     zookeeper/counts-truncated-acks zookeeper/replays-without-snapshot zookeeper-failover/compares-unfenced-logs
     arangodb/promotes-stale-follower arangodb/sync-delays-takeover aerospike/skips-unreplicated-record
 """.split()
+# These run with version 2 of the search, which has the checks of health.
+LIVENESS_BUGS = """
+    aerospike/keeps-lost-regime arangodb/sync-delays-takeover multi-paxos/leaves-gaps
+    primary-secondary/counts-old-incarnations primary-secondary/stops-for-good
+    raft/keeps-leader-as-pre-candidate raft/learner-refuses-vote raft/stands-once
+    sharded/abandons-move two-phase-commit/abandons-transactions
+""".split()
+LIVENESS_CHECKS = ["liveness", "convergence-after-heal", "completion-after-heal"]
 SIZES = ["faults", "operations", "events"]
 PINS = ["pinned_deliveries", "pinned_draws"]
 
@@ -57,9 +66,9 @@ def count_cpu_seconds():
     return usage.ru_utime + usage.ru_stime
 
 
-def measure(bug, program, folder):
+def measure(bug, version, program, folder):
     protocol = bug.split("/")[0]
-    scenario = [f"deep/{protocol}", "--set", "swarm.version=1", "--set", f'bugs=["{bug}"]']
+    scenario = [f"deep/{protocol}", "--set", f"swarm.version={version}", "--set", f'bugs=["{bug}"]']
     failure = call([program, "sweep", *scenario, "--seeds", SEEDS, "--max-failures", 1, "--threads", 1], folder, 1)
     kind = find_failure_kind(folder)
     before = count_cpu_seconds()
@@ -74,29 +83,72 @@ def measure(bug, program, folder):
     runs = [call([program, "run", "scenario.toml"], empty, 0) for _ in range(10)]
     reproduced = sum((report["kind"], run["verdict"], run["digest"]) == (kind, "invalid", report["digest"]) for run in runs)
     row |= {"reproduced_of_10": reproduced, "failing_of_100_other_seeds": report["ablation"]["failing_seeds"]}
-    return row | {pins: report["shrunk"][pins] for pins in PINS} | {"scenario": scenario[0]}
+    row |= {pins: report["shrunk"][pins] for pins in PINS}
+    row |= {"scenario": scenario[0], "swarm_version": version, "warnings": len(runs[0].get("warnings", []))}
+    unpinned = "failing_seeds_without_pins" if any(row[pins] for pins in PINS) else "failing_seeds"
+    return row | {"failing_of_100_without_pins": report["ablation"].get(unpinned)}
 
 
-def main():
+def measure_all(bugs, version, program):
     rows = []
-    for bug in BUGS:
+    for bug in bugs:
         with tempfile.TemporaryDirectory() as folder:
-            rows.append(measure(bug, pathlib.Path(sys.argv[1]).resolve() / "atropos", pathlib.Path(folder)))
-        print(f"{len(rows)} of {len(BUGS)}: {bug}", file=sys.stderr)
-    writer = csv.DictWriter(sys.stdout, rows[0], lineterminator="\n")
-    writer.writeheader()
-    writer.writerows(rows)
+            rows.append(measure(bug, version, program, pathlib.Path(folder)))
+        print(f"{len(rows)} of {len(bugs)}: {bug}", file=sys.stderr)
+    return rows
+
+
+def summarize(title, rows):
+    """Prints the figures of the rows, and returns their medians."""
     numbers = [column for column, value in rows[0].items() if not isinstance(value, str)]
     medians = {column: statistics.median(row[column] for row in rows if row[column] is not None) for column in numbers}
     medians["share_of_events"] = statistics.median(row["shrunk_events"] / row["original_events"] for row in rows)
-    print("medians:", ", ".join(f"{name} {value:.4g}" for name, value in medians.items()), file=sys.stderr)
+    seconds = [row["cpu_seconds"] for row in rows]
+    shares = [row["failing_of_100_other_seeds"] for row in rows if row["failing_of_100_other_seeds"] is not None]
+
+    lines = [
+        f"{len(rows)} {title}",
+        "medians: " + ", ".join(f"{name} {value:.4g}" for name, value in medians.items()),
+        f"CPU seconds: {sum(seconds):.0f} in all, at most {max(seconds)}",
+        f"other seeds that fail: {statistics.mean(shares):.0f} % in the mean of {len(shares)} files",
+        f"files that fail with at least 90 of 100: {sum(share >= 90 for share in shares)}, with none: {shares.count(0)}",
+        f"files with warnings: {sum(row['warnings'] > 0 for row in rows)}",
+    ]
+    print("\n  ".join(lines), file=sys.stderr)
+    return medians
+
+
+def main():
+    path = pathlib.Path(sys.argv[1]).resolve()
+    program = path / "atropos" if path.is_dir() else path
+    failures = measure_all(BUGS, 1, program)
+    stalls = measure_all(LIVENESS_BUGS, 2, program)
+    rows = failures + stalls
+
+    writer = csv.DictWriter(sys.stdout, rows[0], lineterminator="\n")
+    writer.writeheader()
+    writer.writerows(rows)
+
+    medians = summarize("failures", failures)
+    summarize("failures of liveness", stalls)
+
     limits = {"shrunk_faults": 2, "shrunk_operations": 10, "share_of_events": 0.1}
-    if any(medians[name] > limit for name, limit in limits.items()):
-        sys.exit(f"a median exceeds its limit: {limits}")
-    if any(row["shrunk_faults"] > 10 for row in rows):
-        sys.exit("a shrunk scenario has more than 10 faults")
-    if any(row["reproduced_of_10"] < 10 for row in rows):
-        sys.exit("a shrunk scenario does not always reproduce its failure")
+    problems = [f"the median of {name} exceeds {limit}" for name, limit in limits.items() if medians[name] > limit]
+    if medians["failing_of_100_other_seeds"] < 90:
+        problems.append("the median scenario fails with fewer than 90 of 100 other seeds")
+
+    for checked, is_wrong, problem in [
+        (rows, lambda row: row["reproduced_of_10"] < 10, "does not always reproduce its failure"),
+        (rows, lambda row: row["warnings"] > 0, "has warnings"),
+        (failures, lambda row: row["shrunk_faults"] > 10, "has more than 10 faults"),
+        (stalls, lambda row: row["check"] not in LIVENESS_CHECKS, "is no failure of liveness"),
+        (stalls, lambda row: row["shrunk_faults"] > 5, "has more than 5 faults"),
+        (stalls, lambda row: row["cpu_seconds"] > 30, "takes more than 30 CPU seconds"),
+    ]:
+        problems += [f"{row['bug']} {problem}" for row in checked if is_wrong(row)]
+
+    if problems:
+        sys.exit("\n".join(problems))
 
 
 if __name__ == "__main__":
