@@ -54,7 +54,7 @@ pub(super) struct ShrinkArguments {
     #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
     time: Option<SimTime>,
     /// Limit the search to N million simulated events. A higher limit can find a smaller scenario
-    /// [default: 60, and a second search with 180 if more than seven faults remain]
+    /// [default: 60, or 20 for liveness, and up to 180 if more than seven faults remain]
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=MILLION))]
     effort: Option<u64>,
@@ -107,7 +107,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         &Interrupt::default(),
     )?;
     report_mistakes(&run.mistakes)?;
-    let (size, cost) = shrink::measure_run(&small, &run);
+    let (size, cost) = shrink::measure_run(&small, &run, shrunk.ablation.failing_seeds);
 
     if let Some(saved) = saved
         && saved.cost < cost
@@ -307,7 +307,8 @@ fn read_saved_result(
         &mut (),
         &session.interrupt,
     )?;
-    let (size, cost) = shrink::measure_run(&saved, &run);
+    let failing_seeds = report["ablation"]["failing_seeds"].as_u64();
+    let (size, cost) = shrink::measure_run(&saved, &run, failing_seeds);
     let has_same_reason = shrink::find_reason(&run) == shrink::find_reason(outcome);
 
     Ok(has_same_reason.then_some(SavedResult { report, size, cost }))
@@ -323,7 +324,8 @@ fn print_saved_result(
     session: &mut CommandContext,
 ) -> Result<()> {
     let note = format!(
-        "The saved scenario ({}) is smaller than the result of this search ({size}), and stays.\n\
+        "The saved scenario ({}) is smaller than the result of this search ({size}), or fails with \
+         more seeds. It stays.\n\
          To replace it, remove the folder {}.\n\
          \n",
         saved.size,

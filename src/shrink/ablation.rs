@@ -7,12 +7,12 @@ use serde::Serialize;
 
 use super::Progress;
 use super::describe::describe_fault;
-use super::draft::Draft;
+use super::draft::{Draft, PINNED_DRAWS};
 use super::edits::Edit;
 use super::pinning::follow_case;
 use super::search::{Case, Search};
 use crate::base::keys::SettingValue;
-use crate::base::{Fork, ForkedSeed, Seed, SimTime};
+use crate::base::{Fork, ForkedSeed, Seed, SimDuration, SimTime};
 use crate::guest::Program;
 use crate::scenario::Scenario;
 use crate::sweep::in_order;
@@ -34,6 +34,9 @@ const MAX_TESTED_FAULTS: usize = 20;
 pub(crate) struct Ablation {
     /// Number of the [`OTHER_SEEDS`] with which the shrunk scenario fails for the same reason.
     pub(crate) failing_seeds: Option<u64>,
+    /// The same number without the pinned deliveries and draws, if the scenario has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) failing_seeds_without_pins: Option<u64>,
     pub(crate) faults: Vec<FaultAblation>,
     /// Only for native programs. True if no run without preemption fails for the same reason.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,25 +73,57 @@ impl Ablation {
             events: search.environment.max_work,
         };
 
-        let faults = measure_faults(search, shrunk, budget);
-        let needs_preemption = measure_preemption(search, shrunk);
-        let other_seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS)
-            .map(|i| Seed(FIRST_SEED + i).into())
-            .collect();
+        // With pinned streams, new seeds would change little.
+        let unpinned = unpin_streams(search, shrunk);
+        let unpinned = unpinned.as_ref().unwrap_or(shrunk);
 
-        let failing_seeds = budget
-            .spend(shrunk, OTHER_SEEDS)
-            .then(|| count_failures(search, &shrunk.scenario, &other_seeds))
-            .flatten();
+        let faults = measure_faults(search, unpinned, budget);
+        let needs_preemption = measure_preemption(search, unpinned);
+        let failing_seeds = measure_other_seeds(search, shrunk, &shrunk.draft, budget);
+        let failing_seeds_without_pins = match shrunk.size.count_pins() {
+            0 => None,
+            _ => measure_other_seeds(search, shrunk, &shrunk.draft.without_pins(), budget),
+        };
 
         Ablation {
             faults,
             needs_preemption,
             failing_seeds,
-            futures: measure_futures(search, shrunk, budget).unwrap_or_default(),
+            failing_seeds_without_pins,
+            futures: measure_futures(search, unpinned, budget).unwrap_or_default(),
             original_futures: measure_futures(search, original, budget).unwrap_or_default(),
         }
     }
+}
+
+/// Returns the same run without the pins that only repeat the draws of its own seed.
+fn unpin_streams(search: &mut Search<'_>, shrunk: &Case) -> Option<Case> {
+    let mut pins = shrunk.draft.list_positions(PINNED_DRAWS);
+    pins.retain(|pin| shrunk.draft.tables[*pin].settings.duration("at") == Some(SimDuration::ZERO));
+    if pins.is_empty() || !has_time(search) {
+        return None;
+    }
+
+    let case = search.reproduce(&Edit::RemoveTables(pins).apply(&shrunk.draft), &shrunk.seed)?;
+    (case.digest == shrunk.digest).then_some(case)
+}
+
+/// The runs of `draft` are about as long as that of `shrunk`.
+fn measure_other_seeds(
+    search: &Search<'_>,
+    shrunk: &Case,
+    draft: &Draft,
+    budget: &mut Budget,
+) -> Option<u64> {
+    if !has_time(search) || !budget.spend(shrunk, OTHER_SEEDS) {
+        return None;
+    }
+
+    let scenario = (search.environment.read)(&draft.to_toml())?;
+    let seeds: Vec<ForkedSeed> = (0..OTHER_SEEDS)
+        .map(|i| Seed(FIRST_SEED + i).into())
+        .collect();
+    count_failures(search, &scenario, &seeds)
 }
 
 /// Runs `shrunk` without each of its faults in turn.

@@ -9,6 +9,8 @@ use crate::base::{NodeId, SimTime, pluralize};
 
 /// A description lists at most this number of faults.
 const MAX_FAULTS: usize = 8;
+/// The report lists at most this number of pins.
+pub(super) const MAX_PINS: usize = 20;
 
 /// Returns the `description` of a shrunk scenario.
 pub(super) fn describe_case(case: &Case) -> String {
@@ -79,8 +81,6 @@ fn count_pins(case: &Case) -> String {
 
 /// Returns a sentence for each pinned delivery and draw.
 pub(super) fn describe_pins(draft: &Draft) -> Vec<String> {
-    const MAX_PINS: usize = 20;
-
     let mut sentences = Vec::new();
     for table in &draft.tables {
         let value = |key| format_key(&table.settings, key).unwrap_or_default();
@@ -158,7 +158,7 @@ fn describe_subject(fault: &Settings) -> String {
 
 /// Lists the keys that neither the subject nor the times mention, in brackets.
 fn describe_other_keys(fault: &Settings) -> String {
-    const NAMED: [&str; 17] = [
+    const NAMED: [&str; 18] = [
         "kind",
         "target",
         "from",
@@ -176,6 +176,7 @@ fn describe_other_keys(fault: &Settings) -> String {
         "for",
         "by",
         "every",
+        "may_miss",
     ];
 
     let mut others = Vec::new();
@@ -256,6 +257,7 @@ fn format_value(value: &SettingValue) -> String {
 fn format_target(target: &Target) -> String {
     match target {
         Target::Nodes(nodes) => format_nodes(nodes),
+        Target::Leader => "the leader".to_owned(),
         target => target.to_string(),
     }
 }

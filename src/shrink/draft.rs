@@ -21,6 +21,13 @@ pub(super) struct Draft {
     pub(super) tables: Vec<SectionSettings>,
 }
 
+/// A key of the table with this index, or its header.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Place {
+    pub(super) table: usize,
+    pub(super) key: Option<&'static str>,
+}
+
 impl Draft {
     /// Keeps only the keys that the scenario sets, and only the sections that influence a single
     /// run.
@@ -96,6 +103,15 @@ impl Draft {
         draft
     }
 
+    /// The pinned operations stay.
+    pub(super) fn without_pins(&self) -> Self {
+        let mut draft = self.clone();
+        draft
+            .tables
+            .retain(|table| ![PINNED_DELIVERIES, PINNED_DRAWS].contains(&table.header.as_str()));
+        draft
+    }
+
     /// Removes the pinned tables that name a node or a client beyond these counts.
     pub(super) fn restrict_pinned_tables(&mut self, nodes: u32, clients: u32) {
         let exists = |name: String| parse_address(&name, nodes, clients).is_some();
@@ -145,6 +161,20 @@ impl Draft {
     }
 
     pub(super) fn to_toml(&self) -> String {
+        self.write_toml(|_, _| {})
+    }
+
+    /// Returns the places of these lines of [`Draft::to_toml`], which count from 1.
+    pub(super) fn locate_lines(&self, lines: &[usize]) -> Vec<Place> {
+        let mut places = Vec::new();
+        self.write_toml(|place, text| places.extend(text.lines().map(|_| place)));
+
+        let locate = |line: &usize| places.get(line.checked_sub(1)?).copied();
+        lines.iter().filter_map(locate).collect()
+    }
+
+    /// `on_text` receives the lines of each header and each key.
+    fn write_toml(&self, mut on_text: impl FnMut(Place, &str)) -> String {
         const FIRST_KEYS: [&str; 12] = [
             "description",
             "edition",
@@ -175,27 +205,33 @@ impl Draft {
                 .unwrap_or(FIRST_KEYS.len())
         };
 
-        let mut tables: Vec<&SectionSettings> = self.tables.iter().collect();
-        tables.sort_indirectly_by_key(|table| {
+        let mut tables: Vec<_> = self.tables.iter().enumerate().collect();
+        tables.sort_indirectly_by_key(|(_, table)| {
             LAST_TABLES.iter().position(|last| *last == table.header)
         });
 
         let mut text = String::new();
-        for SectionSettings { header, settings } in tables {
+        for (table, SectionSettings { header, settings }) in tables {
             let mut entries: Vec<_> = settings.iter().collect();
             entries.sort_indirectly_by_key(|(key, _)| rank(key));
 
             if header != TOP && !entries.is_empty() {
+                let start = text.len();
                 let _ = write!(text, "\n{header}\n");
+                on_text(Place { table, key: None }, &text[start..]);
             }
 
             for (key, value) in entries {
+                let start = text.len();
                 let _ = match value {
                     SettingValue::Text(value) => {
                         writeln!(text, "{key} = {}", quote_for_toml(value))
                     }
                     value => writeln!(text, "{key} = {value}"),
                 };
+
+                let key = Some(key);
+                on_text(Place { table, key }, &text[start..]);
             }
         }
 

@@ -45,11 +45,18 @@ pub(super) enum Edit {
         changed: Vec<(usize, Settings)>,
     },
     Duration(SimDuration),
+    /// Ends all faults at an earlier time, and removes the later ones.
+    EndFaults {
+        at: SimDuration,
+        duration: SimDuration,
+    },
     /// Moves all faults and pins from the time `since` on, and the end of faults, to an earlier
     /// time.
     Advance {
         since: SimDuration,
         by: SimDuration,
+        /// A run that does not end at its violation becomes shorter only with a new duration.
+        duration: Option<SimDuration>,
     },
 }
 
@@ -98,7 +105,22 @@ impl Edit {
                 draft.tables.remove(*removed);
             }
             Edit::Duration(duration) => draft.set_duration(*duration),
-            Edit::Advance { since, by } => advance_faults(&mut draft, *since, *by),
+            Edit::EndFaults { at, duration } => {
+                let liveness = draft.section_mut("[liveness]");
+                liveness.insert_setting("after", SettingValue::Duration(*at));
+                draft.retain_faults(|fault| fault.duration("at").is_none_or(|start| start <= *at));
+                draft.set_duration(*duration);
+            }
+            Edit::Advance {
+                since,
+                by,
+                duration,
+            } => {
+                advance_faults(&mut draft, *since, *by);
+                if let Some(duration) = duration {
+                    draft.set_duration(*duration);
+                }
+            }
         }
 
         draft
@@ -314,6 +336,8 @@ pub(super) fn list_small_edits(case: &Case) -> Vec<Edit> {
                 TOP => false,
                 // Without a key such as `to` or `message`, a fault would affect more messages.
                 FAULTS => OPTIONAL_FAULT_KEYS.contains(&key),
+                // It ends the passing variants of a stall early.
+                "[liveness]" if key == "stop_at_recovery" => case.find_end_of_faults().is_none(),
                 _ => key != "stop_at_violation",
             };
 
@@ -448,7 +472,7 @@ pub(super) fn list_pair_removals(case: &Case) -> Vec<Edit> {
 }
 
 /// With fixed latencies, a change of one message does not change the latency of all later messages.
-fn list_network_edits(case: &Case) -> Vec<Edit> {
+pub(super) fn list_network_edits(case: &Case) -> Vec<Edit> {
     let network = &case.scenario.network.links.latency;
     let disk = &case.scenario.disk.sync;
     let ignores_disk = !case.scenario.workload().expects_disk_writes && !case.has_syncs;
@@ -584,7 +608,13 @@ fn list_advances(case: &Case) -> Vec<Edit> {
         for sixteenths in [15, 12, 8, 4, 1] {
             let by = round_down(SimDuration::from_ns(gap / 16 * sixteenths), 2);
             if by >= SimDuration::from_ms(1) {
-                edits.push(Edit::Advance { since, by });
+                let end = case.find_end_of_faults().filter(|end| since <= *end);
+                let duration = end.map(|_| round_up(case.scenario.duration - by, 3));
+                edits.push(Edit::Advance {
+                    since,
+                    by,
+                    duration,
+                });
             }
         }
     }
@@ -651,7 +681,7 @@ fn list_round_durations(time: SimDuration, may_shorten: bool) -> impl Iterator<I
 }
 
 /// The lists are not empty.
-fn list_without_one<T: Clone>(items: &[T]) -> impl Iterator<Item = Vec<T>> {
+pub(super) fn list_without_one<T: Clone>(items: &[T]) -> impl Iterator<Item = Vec<T>> {
     let lists = if items.len() > 1 { items.len() } else { 0 };
     (0..lists).map(|i| [&items[..i], &items[i + 1..]].concat())
 }

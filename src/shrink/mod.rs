@@ -1,13 +1,15 @@
 //! Finds a small scenario that fails for the same reason as a given run.
 //!
 //! 1. While the faults are still random, `search` applies the `edits` that keep the failure with
-//!    some seed.
+//!    some seed. `stalls` first ends the faults of a failure of liveness early.
 //! 2. `explicit` replaces the random faults with the faults of the smallest failing run.
 //! 3. The search continues, and can now remove single faults and messages. `ineffective` removes
 //!    the faults without any effect.
 //! 4. `pinning` keeps the timing of the run, and removes the faults and operations that only shift
 //!    it.
-//! 5. `ablation` measures what the failure depends on.
+//! 5. `warnings` removes the settings that have lost their effect.
+//! 6. `other_seeds` adds the operations and the timing with which other seeds fail too.
+//! 7. `ablation` measures what the failure depends on.
 //!
 //! Each variant is the text of a scenario file, so the result reproduces the failure on its own.
 
@@ -19,12 +21,15 @@ mod edits;
 mod explicit;
 mod ineffective;
 mod merges;
+mod other_seeds;
 mod pinning;
 mod random_faults;
 mod report;
 mod search;
+mod stalls;
 #[cfg(test)]
 mod tests;
+mod warnings;
 
 use crate::base::keys::SettingValue;
 use crate::base::{Latency, SimDuration, SimTime};
@@ -46,8 +51,8 @@ pub(crate) use search::{RunSize, find_reason};
 
 /// The search ends after about this number of events in all its runs.
 pub(crate) const MAX_WORK: u64 = 60_000_000;
-/// A second search may do this many times as much work as the first.
-const WORK_RATIO_OF_SECOND_SEARCH: u64 = 3;
+/// A further search may do this many times as much work as the one before.
+const WORK_RATIO_OF_NEXT_SEARCH: u64 = 3;
 
 const MAX_READABLE_FAULTS: u64 = 20;
 /// With so few faults, the search tries new seeds before it pins the timing.
@@ -79,7 +84,7 @@ pub(crate) enum Progress {
     Searching { runs: u64, work: u64, size: RunSize },
     /// A run for the report has ended.
     Measuring,
-    /// A second search begins, and counts its work from 0.
+    /// A search begins, and counts its work from 0.
     Restarting { max_work: u64 },
 }
 
@@ -111,29 +116,39 @@ pub(crate) fn shrink_persistently(
     outcome: &Outcome,
     environment: &Environment<'_>,
 ) -> Option<ShrunkScenario> {
-    let first = shrink(scenario, outcome, environment)?;
-    if first.size.faults <= MAX_FAULTS_OF_SIMPLE_RUN || environment.interrupt.is_interrupted() {
-        return Some(first);
+    let search_with = |max_work| {
+        (environment.report_progress)(Progress::Restarting { max_work });
+        let limited = Environment {
+            max_work,
+            ..*environment
+        };
+        shrink(scenario, outcome, &limited)
+    };
+
+    // Even the smallest stall waits for its time limit, so its search rarely ends by itself.
+    let mut max_work = environment.max_work;
+    if stalls::is_stall(outcome.violation()?) {
+        max_work /= WORK_RATIO_OF_NEXT_SEARCH;
     }
 
-    let max_work = environment.max_work * WORK_RATIO_OF_SECOND_SEARCH;
-    (environment.report_progress)(Progress::Restarting { max_work });
+    let mut best = search_with(max_work)?;
+    while best.size.faults > MAX_FAULTS_OF_SIMPLE_RUN
+        && max_work <= environment.max_work
+        && !environment.interrupt.is_interrupted()
+    {
+        max_work *= WORK_RATIO_OF_NEXT_SEARCH;
+        let Some(next) = search_with(max_work) else {
+            break;
+        };
 
-    let patient = Environment {
-        max_work,
-        ..*environment
-    };
-    let Some(second) = shrink(scenario, outcome, &patient) else {
-        return Some(first);
-    };
+        let runs = best.runs + next.runs;
+        if next.size.faults < best.size.faults {
+            best = next;
+        }
+        best.runs = runs;
+    }
 
-    let runs = first.runs + second.runs;
-    let simpler = if second.size.faults < first.size.faults {
-        second
-    } else {
-        first
-    };
-    Some(ShrunkScenario { runs, ..simpler })
+    Some(best)
 }
 
 /// `outcome` is a run of `scenario`. Returns `None` if the run has no violation, or if the scenario
@@ -165,7 +180,20 @@ pub(crate) fn shrink(
     remove_unused_settings(&mut search, &mut best);
 
     search.ignore_earlier_interrupt();
-    let best = finish_case(&mut search, best);
+    let mut best = finish_case(&mut search, best);
+
+    // Some warnings only ask for `[expect]`.
+    best.draft = best.draft.expect_violation(expected_check);
+    if !best.warning_lines.is_empty() {
+        best = search.reproduce(&best.draft, &best.seed).unwrap_or(best);
+    }
+    warnings::remove_warnings(&mut search, &mut best, &draft);
+
+    if !environment.interrupt.is_interrupted() {
+        best = other_seeds::fail_with_other_seeds(&mut search, &best).unwrap_or(best);
+    }
+
+    search.ignore_earlier_interrupt();
     let described = pinning::describe_operations(&search, &best);
     let runs = search.runs;
 
@@ -175,7 +203,6 @@ pub(crate) fn shrink(
 
     let description = describe::describe_case(&best);
     let text = described
-        .expect_violation(expected_check)
         .add_seed_and_description(&best.seed, &description)
         .to_toml();
 
@@ -219,11 +246,20 @@ fn list_removed_kinds(original: &Outcome, shrunk: &Case) -> Vec<&'static str> {
     kinds
 }
 
-/// Returns the size of a run of a shrunk scenario, and the cost that the search minimizes.
-pub(crate) fn measure_run(scenario: &Scenario, outcome: &Outcome) -> (RunSize, f64) {
+/// Returns the size of a run of a shrunk scenario, and a cost that is lower for the better result.
+/// `failing_seeds` is the measurement of its report.
+pub(crate) fn measure_run(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    failing_seeds: Option<u64>,
+) -> (RunSize, f64) {
+    /// About the cost of all the tables that `other_seeds` may add.
+    const GAIN_OF_ALL_SEEDS: f64 = 3.0;
+
     let draft = Draft::new(scenario);
     let size = RunSize::new(&draft, scenario, outcome);
-    let cost = calculate_cost(&draft, scenario, outcome);
+    let share = failing_seeds.unwrap_or(0) as f64 / ablation::OTHER_SEEDS as f64;
+    let cost = calculate_cost(&draft, scenario, outcome) - GAIN_OF_ALL_SEEDS * share;
 
     (size, cost)
 }
@@ -248,10 +284,17 @@ fn stop_at_violation(search: &mut Search<'_>, case: &Case) -> Option<Case> {
 fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let max_work = search.environment.max_work;
     let share = |percent: u64| max_work / 100 * percent;
+    let is_stall = stalls::is_stall(&best.violation);
+    let is_large_stall = |case: &Case| is_stall && case.size.faults > stalls::MAX_FAULTS_OF_STALL;
+
+    stalls::end_passing_runs_early(search, &mut best);
+    stalls::end_faults_early(search, &mut best, share(10));
 
     remove_inapplicable_faults(search, &mut best, share(10));
     if !has_explicit_faults(&best.draft) {
-        shrink_random_faults(search, &mut best, share(35));
+        // Each new seed of a stall is a long run, so pins remove its faults with less work.
+        let percent = if is_stall { 15 } else { 35 };
+        shrink_random_faults(search, &mut best, share(percent));
     }
 
     let random = best.clone();
@@ -259,7 +302,8 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
 
     let mut shrink_other = |search: &mut Search<'_>, best: &mut Case, mut other: Case| {
         let has_other_converged = shrink_run(search, &mut other, share(90));
-        if other.cost < best.cost && other.size.faults <= best.size.faults {
+        let is_simpler = other.cost < best.cost && other.size.faults <= best.size.faults;
+        if is_simpler || (is_large_stall(best) && other.size.faults < best.size.faults) {
             *best = other;
             has_converged = has_other_converged;
         }
@@ -274,7 +318,8 @@ fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     }
 
     // Another seed may reach the same failure on a shorter path.
-    while best.size.faults + best.size.count_pins() > MAX_FAULTS_OF_SIMPLE_RUN
+    while (best.size.faults + best.size.count_pins() > MAX_FAULTS_OF_SIMPLE_RUN
+        || is_large_stall(&best))
         && !has_explicit_faults(&random.draft)
         && !search.must_stop(share(75))
         && let Some(other) = search.find_other_failure(&random, share(75))
@@ -346,6 +391,8 @@ fn find_failure_of_small_cluster(
 /// Makes the faults of `best` explicit, and removes them one by one. Returns false if the search
 /// had to stop while it still made gains.
 fn shrink_run(search: &mut Search<'_>, best: &mut Case, max_work: u64) -> bool {
+    stalls::end_faults_early(search, best, max_work);
+
     let start = search.work;
     let share = |percent: u64| start + max_work.saturating_sub(start) / 100 * percent;
 
@@ -389,6 +436,7 @@ fn shrink_random_faults(search: &mut Search<'_>, best: &mut Case, max_work: u64)
         };
 
         *best = earlier;
+        stalls::end_faults_early(search, best, max_work);
         improve(search, best, max_work);
     }
 }

@@ -113,11 +113,7 @@ pub(super) fn follow_case(search: &mut Search<'_>, best: &Case) -> Option<(Case,
     let timing = search.record_injections(&best.scenario, &best.seed).timing;
     search.model = Some(ModelRun::new(&timing.values, search.latencies.clone()));
 
-    let mut draft = best.draft.clone();
-    draft
-        .tables
-        .retain(|table| ![PINNED_DELIVERIES, PINNED_DRAWS].contains(&table.header.as_str()));
-
+    let draft = best.draft.without_pins();
     let case = pin_operations(&draft, &best.scenario, &timing.operations)
         .and_then(|pinned| search.reproduce(&pinned, &best.seed))
         .or_else(|| search.reproduce(&draft, &best.seed))?;
@@ -125,7 +121,11 @@ pub(super) fn follow_case(search: &mut Search<'_>, best: &Case) -> Option<(Case,
     Some((case, timing.values))
 }
 
-fn pin_operations(draft: &Draft, scenario: &Scenario, all: &[PinnedOperation]) -> Option<Draft> {
+pub(super) fn pin_operations(
+    draft: &Draft,
+    scenario: &Scenario,
+    all: &[PinnedOperation],
+) -> Option<Draft> {
     if all.is_empty() || all.len() > MAX_OPERATIONS || draft.has_table(PINNED_OPERATIONS) {
         return None;
     }
@@ -213,7 +213,7 @@ fn remove_runs_of_values(
     }
 }
 
-fn add_pin(draft: &mut Draft, pin: &Pin) {
+pub(super) fn add_pin(draft: &mut Draft, pin: &Pin) {
     let mut table = Settings::default();
     table.insert_setting("at", SettingValue::Duration(pin.at.since(SimTime::ZERO)));
 

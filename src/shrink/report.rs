@@ -109,6 +109,10 @@ impl ShrunkScenario {
         };
 
         let mut sentences = vec![other_seeds];
+        if let Some(count) = ablation.failing_seeds_without_pins {
+            sentences.push(format!("Without its pins, it fails with {count} of them."));
+        }
+
         sentences.extend(describe_turning_point("shrunk", &ablation.futures));
         sentences.extend(describe_turning_point(
             "original",

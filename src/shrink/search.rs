@@ -6,7 +6,7 @@
 //! different times of its faults.
 
 use std::io;
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use serde::Serialize;
@@ -17,6 +17,7 @@ use super::explicit::{MessageSelector, has_random_losses, remove_rejected_faults
 use super::ineffective::IneffectiveFaults;
 use super::pinning::find_usual_latencies;
 use super::random_faults::{RandomFault, list_random_faults};
+use super::stalls::move_end_of_faults;
 use super::{Environment, Progress};
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::{Digest, ForkedSeed, Latency, Seed, SimDuration, SimTime};
@@ -39,6 +40,8 @@ pub(super) struct Case {
     pub(super) has_syncs: bool,
     pub(super) random_faults: Vec<RandomFault>,
     pub(super) ineffective: IneffectiveFaults,
+    /// The line of each warning about the text of `draft`, or about its run.
+    pub(super) warning_lines: Vec<usize>,
     /// The search minimizes the cost.
     pub(super) cost: f64,
 }
@@ -91,6 +94,9 @@ impl Case {
     fn new(draft: &Draft, scenario: &Scenario, outcome: &Outcome) -> Option<Self> {
         let size = RunSize::new(draft, scenario, outcome);
         let seed = outcome.forked_seed();
+        let of_run = outcome.private().caveats.list_warnings();
+        let warnings = scenario.warnings.iter().cloned().chain(of_run);
+
         Some(Case {
             cost: calculate_cost(draft, scenario, outcome),
             violation: outcome.violation()?.clone(),
@@ -104,7 +110,16 @@ impl Case {
             has_syncs: outcome.counters.syncs > 0,
             random_faults: list_random_faults(draft, &outcome.counters),
             ineffective: IneffectiveFaults::new(outcome),
+            warning_lines: warnings.map(|warning| warning.line).collect(),
         })
+    }
+
+    pub(super) fn estimate_work(&self) -> u64 {
+        estimate_work(&self.scenario, self.size.events) + self.events_of_extra_time
+    }
+
+    pub(super) fn is_larger_than(&self, other: &Case) -> bool {
+        self.size.faults > other.size.faults || self.size.operations > other.size.operations
     }
 }
 
@@ -174,6 +189,10 @@ const CLEAR_GAIN: f64 = 0.15;
 
 fn estimate_work(scenario: &Scenario, events: u64) -> u64 {
     scenario.workload().cost.estimate(scenario.nodes, events)
+}
+
+fn count_work(scenario: &Scenario, outcome: &Outcome) -> u64 {
+    estimate_work(scenario, outcome.counters.events) + outcome.injections.events_of_extra_time
 }
 
 pub(super) struct Search<'a> {
@@ -385,7 +404,7 @@ impl<'a> Search<'a> {
 
             let events = outcome.counters.events;
             trial.runs += 1;
-            trial.work += estimate_work(scenario, events) + outcome.injections.events_of_extra_time;
+            trial.work += count_work(scenario, &outcome);
 
             let is_complete = events < max_events;
             if !is_complete || !self.has_same_reason(&outcome) {
@@ -520,10 +539,13 @@ impl<'a> Search<'a> {
         best.cost < cost_before
     }
 
-    fn try_edit(&self, best: &Case, edit: &Edit, new_seeds: std::ops::Range<u64>) -> Trial {
-        // Without a control run, only an unchanged run proves that the edit did not cause the
-        // failure.
-        let must_keep_run = edit.changes_assumptions(&best.draft) && !self.has_control;
+    /// Without a control run, only an unchanged run proves that the edit did not cause the failure.
+    pub(super) fn must_keep_run(&self, edit: &Edit, draft: &Draft) -> bool {
+        edit.changes_assumptions(draft) && !self.has_control
+    }
+
+    fn try_edit(&self, best: &Case, edit: &Edit, new_seeds: Range<u64>) -> Trial {
+        let must_keep_run = self.must_keep_run(edit, &best.draft);
         if must_keep_run != self.is_last_step {
             return Trial::default();
         }
@@ -615,24 +637,15 @@ impl<'a> Search<'a> {
     pub(super) fn find_earlier_failure(&mut self, best: &Case, max_work: u64) -> Option<Case> {
         const DIVISORS: [u64; 7] = [8, 4, 8, 2, 8, 4, 8];
 
-        let healing = best.scenario.liveness.healing;
-        let faults_end = healing
-            .map(|healing| healing.at)
-            .filter(|at| *at <= best.ended);
-
         let try_seeds = |search: &Self, index: usize, first_seed: u64| {
             let divisor = DIVISORS[index % DIVISORS.len()];
 
             // A failure after the end of faults comes sooner only if they end sooner.
-            let (draft, max_events) = match faults_end {
-                Some(at) => {
-                    let since = at.since(SimTime::ZERO);
-                    let earlier = round_up(SimDuration::from_ns(since.as_ns() / divisor), 2);
-                    let by = since - earlier.min(since);
-                    (
-                        Edit::Advance { since, by }.apply(&best.draft),
-                        best.size.events,
-                    )
+            let (draft, max_events) = match best.find_end_of_faults() {
+                Some(end) => {
+                    let earlier = round_up(SimDuration::from_ns(end.as_ns() / divisor), 2);
+                    let edit = move_end_of_faults(best, end, earlier.min(end));
+                    (edit.apply(&best.draft), best.size.events)
                 }
                 None => (best.draft.clone(), best.size.events / divisor + 1),
             };
@@ -655,6 +668,51 @@ impl<'a> Search<'a> {
 
         let found = self.find_first(MAX_TASKS, SEEDS_PER_TASK, max_work, case.size, try_seeds);
         found.map(|(_, case)| case)
+    }
+
+    /// Returns `None` as soon as fewer than `min_failing` of the seeds can fail, or if the search
+    /// must end.
+    pub(super) fn count_failing_seeds(
+        &mut self,
+        case: &Case,
+        seeds: Range<u64>,
+        min_failing: u64,
+    ) -> Option<u64> {
+        /// Another seed can need several attempts, such as elections, before it fails.
+        const MAX_GROWTH: u64 = 4;
+
+        let max_events = MAX_GROWTH * limit_events(case);
+        let run_seed = |index: u64| {
+            let seed = Seed(seeds.start + index).into();
+            let outcome = self.run(&case.scenario, &seed, max_events)?;
+            Some((
+                self.has_same_reason(&outcome),
+                count_work(&case.scenario, &outcome),
+            ))
+        };
+
+        let count = seeds.end - seeds.start;
+        let mut failing = count;
+        let mut trial = Trial::default();
+        let count_run = |_, run: Option<(bool, u64)>| {
+            let (fails, work) = run.ok_or(Done)?;
+            trial.runs += 1;
+            trial.work += work;
+            failing -= u64::from(!fails);
+
+            if failing < min_failing || self.interrupt.is_interrupted() {
+                Err(Done)
+            } else {
+                Ok(())
+            }
+        };
+
+        let threads = self.environment.threads;
+        let result = in_order_with_window(count, threads, threads, run_seed, count_run);
+        self.runs += trial.runs;
+        self.work += trial.work;
+
+        result.ok().map(|_| failing)
     }
 
     /// Makes the random choices of `best` explicit with `convert`. If the failure then disappears,

@@ -401,3 +401,104 @@ fn shrunk_scenario_has_no_violation_without_its_bug() {
     let results: Value = serde_json::from_str(&control.out).unwrap();
     assert_ne!(results["verdict"], "invalid", "{}", folder.read(shrunk));
 }
+
+fn run_shrunk(folder: &Folder, report: &Value, arguments: &str) -> Vec<Value> {
+    let file = report["file"].as_str().unwrap();
+    let ended = folder.atropos(&format!("run {file} --json {arguments}"));
+
+    let parse = |line| serde_json::from_str(line).unwrap();
+    ended.out.lines().map(parse).collect()
+}
+
+/// Without pauses, clients follow no pinned operations, like a `Client` of a user.
+#[test]
+fn other_seeds_fail_with_the_bug_and_pass_without_it() {
+    let without_pauses = "protocol = 'abd'\nduration = '1s'\nbugs = ['abd/tags-without-writer']\n\
+        clients = { keys = 1, think = '0s' }";
+
+    for text in [BUG, without_pauses] {
+        let folder = Folder::new("shrink-other-seeds");
+        let seed = find_failing_seed(&folder, text);
+        let report = shrink(&folder, &format!("--seed {seed} --effort 2"));
+
+        let count_failures = |arguments: &str| {
+            let runs = run_shrunk(&folder, &report, &format!("--seeds 500..520 {arguments}"));
+            assert_eq!(runs.len(), 20);
+            runs.iter()
+                .filter(|run| run["verdict"] == "invalid")
+                .count()
+        };
+        assert!(count_failures("") >= 17, "{report:#}");
+        assert_eq!(count_failures("--set bugs=[]"), 0);
+
+        let count_seeds = |key: &str| report["ablation"][key].as_u64();
+        assert!(count_seeds("failing_seeds") >= Some(90), "{report:#}");
+        assert!(count_seeds("failing_seeds_without_pins") < count_seeds("failing_seeds"));
+    }
+}
+
+#[test]
+fn failure_of_every_seed_gets_no_pins() {
+    let folder = Folder::new("shrink-no-pins");
+    folder.write(
+        "bug.toml",
+        include_str!("../cases/stall-of-every-seed.toml"),
+    );
+
+    let report = shrink(&folder, "--effort 1");
+    assert_eq!(report["shrunk"]["pinned_draws"], 0, "{report:#}");
+    assert!(report["ablation"]["failing_seeds"].as_u64() >= Some(90));
+}
+
+#[test]
+fn shrunk_scenario_has_no_warnings() {
+    let unused = "--set clock.poll_error=1ms --set swarm.max_down=1 --set clients.until=1h";
+
+    for limit in ["--effort 1", "--for 1ns"] {
+        let folder = Folder::new("shrink-warnings");
+        folder.write(
+            "bug.toml",
+            include_str!("../cases/stall-of-every-seed.toml"),
+        );
+
+        let report = shrink(&folder, &format!("{limit} {unused}"));
+        assert!(report["warnings"].is_array(), "{report:#}");
+
+        let run = &run_shrunk(&folder, &report, "")[0];
+        assert_eq!(run["digest"], report["digest"]);
+        assert!(run["warnings"][0].is_null(), "{:#}", run["warnings"]);
+    }
+}
+
+#[test]
+fn stall_loses_its_later_faults_with_little_effort() {
+    let folder = Folder::new("shrink-stall");
+    folder.write(
+        "bug.toml",
+        include_str!("../cases/stall-before-many-faults.toml"),
+    );
+
+    let report = shrink(&folder, "--effort 1");
+    let count = |run: &str, key: &str| report[run][key].as_u64().unwrap();
+    assert_eq!(report["check"], "liveness");
+    assert!(count("original", "faults") > 1_000, "{report:#}");
+    assert!(count("shrunk", "faults") <= 5, "{report:#}");
+    assert!(count("shrunk", "events") < 2_000, "{report:#}");
+}
+
+#[test]
+fn random_minority_becomes_a_fault() {
+    let folder = Folder::new("shrink-minority");
+    folder.write(
+        "bug.toml",
+        include_str!("../cases/stall-of-a-majority.toml"),
+    );
+
+    let report = shrink(&folder, "--effort 2");
+    let text = folder.read(report["file"].as_str().unwrap());
+    assert!(!text.contains("core"), "{text}");
+    assert!(
+        report["ablation"]["failing_seeds"].as_u64() >= Some(90),
+        "{text}"
+    );
+}
