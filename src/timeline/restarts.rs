@@ -231,9 +231,8 @@ impl<'a> Provenance<'a> {
         };
 
         // If the disk itself has lost the checkpoint, its content does not matter.
-        let mut at_restart = states.list_changes_of_step(restart).iter();
-        let is_checkpoint_lost = restart <= self.last_step
-            && at_restart.any(|change| change.part == Part::Record(journal, 0));
+        let recovered = read_journal(restart);
+        let is_checkpoint_lost = recovered.is_empty() || recovered.contains(&text);
         let rank = if is_checkpoint_lost {
             Rank::Origin
         } else {
@@ -269,7 +268,7 @@ impl<'a> Provenance<'a> {
             );
         }
 
-        let records = read_journal(restart);
+        let records = recovered;
         let Some(place) = records
             .iter()
             .rposition(|own| *own == text && contains_word(own, value))
