@@ -187,7 +187,7 @@ impl Recording {
             _ if self.steps[step].is_restart => {}
             [] => {}
             [record] if stored.is_empty() => {
-                effects.push(format!("wrote {}", quote_briefly(record)))
+                effects.push(format!("wrote {}", quote_briefly(record)));
             }
             [_] => effects.push("wrote a record".to_owned()),
             _ => effects.push(format!("wrote {} records", records.len())),

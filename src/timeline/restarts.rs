@@ -189,7 +189,7 @@ impl<'a> Provenance<'a> {
 
         match (records.iter().rfind(has_value), records.last()) {
             (Some(record), _) if is_variable => {
-                self.follow_record(record, value, restart, Rank::Cause)
+                self.follow_record(record, value, restart, Rank::Cause);
             }
             // A snapshot rightly replaces the entries that it covers.
             (Some(record), _) => self.follow_record(record, value, restart, Rank::Damage),
