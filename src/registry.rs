@@ -8,7 +8,7 @@ use crate::base::keys::{BugSwitch, CheckSpec, RunContext, ScenarioItem};
 use crate::check::{Model, ModelName, NamedModel, SelectedModel};
 use crate::protocols::FEATURES;
 use crate::run::{
-    CHECKS, Outcome, ProtocolMistake, Watcher, allow_twins, find_declared_mistakes,
+    CHECKS, Ingredients, Outcome, ProtocolMistake, Watcher, allow_twins, find_declared_mistakes,
     run_and_find_mistakes, unfold,
 };
 use crate::scenario::{Declarations, ProtocolSpec, Scenario, list_valid_names, sections};
@@ -123,6 +123,7 @@ impl Registry {
         let protocol = &self.protocols[index];
         let is_builtin = index < self.builtin_count;
         let run = || {
+            let has_draws = scenario.private().draws.is_some();
             let mut scenario = unfold(scenario, seed).into_owned();
             scenario.private_mut().declared = Declarations {
                 checks: protocol.spec.checks,
@@ -132,7 +133,11 @@ impl Registry {
                     protocol.spec.admin_commands
                 },
             };
-            (protocol.run)(&scenario, seed, watcher)
+
+            let mut outcome = (protocol.run)(&scenario, seed, watcher);
+            outcome.private_mut().ingredients =
+                has_draws.then(|| Ingredients::of_run(&scenario, &outcome));
+            outcome
         };
 
         if is_builtin {

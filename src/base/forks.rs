@@ -30,7 +30,7 @@ impl Fork {
 }
 
 /// The highest value of `swarm.version`.
-pub(crate) const NEWEST_SEARCH: u64 = 2;
+pub(crate) const NEWEST_SEARCH: u64 = 3;
 
 /// A seed and its forks identify a run.
 ///

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::mem::ManuallyDrop;
 
+use super::audits::Audits;
 use super::config::EnvironmentConfig;
 use super::counters::increase_counter;
 use super::environment::{Environment, SendPath};
@@ -38,6 +39,8 @@ pub(super) struct EngineState<P: Process> {
     pub(super) stalled_messages: Vec<Event<P>>,
     /// The links of `stalled_messages`.
     pub(super) stalled_links: BTreeSet<LinkId>,
+    /// `None` without `check.rules`.
+    pub(super) audits: Option<Box<Audits<P::Record>>>,
 }
 
 /// Tells the sender where to move its payload.
@@ -56,6 +59,7 @@ impl<P: Process> EngineState<P> {
             corrupted_originals: Slab::new(),
             stalled_messages: Vec::new(),
             stalled_links: BTreeSet::new(),
+            audits: None,
             env: Environment::new(config, clients),
         };
         core.initialize_node_clocks();

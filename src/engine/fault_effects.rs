@@ -208,10 +208,29 @@ impl FaultEffects {
         }
     }
 
+    /// Returns a node that has got the command of `fault` since this time, and has not refused it.
+    pub(super) fn find_executing_node(&self, fault: u32, since: SimTime) -> Option<NodeId> {
+        let mut recent = self
+            .commands
+            .iter()
+            .rev()
+            .take_while(|one| one.sent_at >= since);
+        let accepted =
+            recent.find(|one| one.fault == fault && one.is_delivered && one.refusal.is_none());
+        accepted.map(|one| one.node)
+    }
+
     pub(crate) fn exceeds_disk_limit(&self, fault: usize) -> bool {
         self.faults
             .get(fault)
             .is_some_and(|record| record.exceeds_disk_limit)
+    }
+
+    pub(crate) fn had_effect(&self, fault: usize, action: &FaultAction) -> bool {
+        match self.explain_missing_effect(fault, action) {
+            Some(MissingEffect::Refused { refused, sent, .. }) => refused < sent,
+            missing => missing.is_none(),
+        }
     }
 
     pub(crate) fn explain_missing_effect(

@@ -102,9 +102,17 @@ impl<P: Process, C> World<P, C> {
         node: NodeId,
         read: fn(&Disk<P::Record>) -> Journals<P::Record>,
     ) -> (P, StartOutput<P>) {
+        let writes = self.core.nodes[node.index()].writes.as_ref();
+        self.start_copy(node, writes.map_or(Vec::new(), |writes| read(&writes.disk)))
+    }
+
+    pub(super) fn start_copy(
+        &self,
+        node: NodeId,
+        records: Journals<P::Record>,
+    ) -> (P, StartOutput<P>) {
         let state = &self.core.nodes[node.index()];
         let disk = state.writes.as_ref().map(|writes| &writes.disk);
-        let records = disk.map_or(Vec::new(), read);
 
         let has_record = records.iter().any(|(_, all)| all.iter().any(Result::is_ok));
         let is_replacement = !has_record && disk.is_some_and(Disk::is_empty_replacement_disk);

@@ -190,6 +190,7 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
 
         let from = self.node;
 
+        self.core.audit_message(from, to, &message);
         match self.core.route_message(from, to, &message) {
             Route::Fast(slot) => slot.fill(Event::Message { from, to, message }),
             Route::Slow(sent) => self.core.send_on_slow_path(
@@ -204,6 +205,10 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
         if self.core.env.send_path == SendPath::Plain
             && !(when == SendTiming::Durable && self.has_write_barrier())
         {
+            if let Some(to) = receivers.first() {
+                self.core.audit_message(self.node, *to, message);
+            }
+
             return self.core.send_to_each_on_fast_path(
                 self.node,
                 receivers,

@@ -48,6 +48,10 @@ impl<P: Process, C> World<P, C> {
         nodes.filter_map(|(node, process)| Some((node, process.as_ref()?.lease_end()?)))
     }
 
+    pub(crate) fn find_executing_node(&self, fault: u32, since: SimTime) -> Option<NodeId> {
+        self.core.env.effects.find_executing_node(fault, since)
+    }
+
     pub(crate) fn read_clock(&self, node: NodeId) -> SimTime {
         self.core.read_node_clock(node)
     }

@@ -14,6 +14,7 @@
 //! event loop. Nodes call the engine through [`ProcessHost`](crate::process::ProcessHost), and
 //! clients through [`ClientHost`](crate::process::ClientHost). Clients have no inbox.
 
+mod audits;
 mod availability;
 mod config;
 mod core;
@@ -40,6 +41,7 @@ mod slab;
 mod timers;
 mod world;
 
+pub(crate) use audits::AuditResult;
 pub(crate) use availability::ClusterView;
 pub(crate) use config::EnvironmentConfig;
 pub use config::WorldConfig;

@@ -19,6 +19,7 @@ mod nodes;
 mod partitions;
 mod schedule;
 mod storms;
+mod strays;
 pub mod swarm;
 mod themes;
 
@@ -33,6 +34,7 @@ pub use partitions::PartitionShape;
 pub use schedule::FaultAction;
 pub(crate) use schedule::ScheduledFault;
 pub use schedule::{Healing, When};
+pub(crate) use themes::choose_item;
 
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, KeyProblem, ScenarioItem, Section, Settings, Target, keys};
@@ -68,9 +70,8 @@ pub struct FaultKind {
     pub probability: Option<ProbabilitySetting>,
     /// If true, protocols must tolerate this kind of fault, unless they declare an exception.
     is_tolerated: bool,
-    /// If true, swarm testing injects this kind of fault only if the key `kinds` names it. Every
-    /// new kind needs this, because the seeds of existing swarm scenarios must produce the same
-    /// runs.
+    /// If true, versions 1 and 2 of the search inject this kind of fault only if the key `kinds`
+    /// names it. Every new kind needs this, because their seeds must produce the same runs.
     is_opt_in: bool,
     generators: &'static [FaultGenerator],
 }

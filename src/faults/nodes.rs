@@ -55,7 +55,7 @@ pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "kill",
         doc: "Kills the process of a node, as `kill -9` does. The host keeps running: it closes the \
-              connections, refuses new ones, and keeps the unsynced writes. Swarm testing injects \
+              connections, refuses new ones, and keeps the unsynced writes. In edition 1, swarm testing injects \
               this fault only if `kinds` names it.",
         keys: &[TARGET, OPTIONAL_FOR, MAX_DOWN],
         forms: &[&["target"]],
@@ -73,7 +73,7 @@ pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
         name: "shutdown",
         doc: "Stops the process of a node in order, as SIGTERM does. A leader may hand over first. \
-              The process then ends as with `kill`. Swarm testing injects this fault only if \
+              The process then ends as with `kill`. In edition 1, swarm testing injects this fault only if \
               `kinds` names it.",
         keys: &[TARGET, RESTARTED_AFTER, MAX_DOWN],
         forms: &[&["target"]],

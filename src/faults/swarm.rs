@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 use super::conditions::Conditions;
 use super::themes::{Theme, choose_item};
-use super::{FaultKind, KINDS, disks, is_clock_fault, links, messages, moments, nodes};
+use super::{FaultKind, KINDS, disks, is_clock_fault, links, messages, moments, nodes, strays};
 use crate::base::keys::{
     AdminCommand, FIRST_SEARCH, KeyKind, REORDERED_MESSAGES, SLOW_NETWORK, SLOW_ROUND_TRIPS,
     SLOW_TRANSFERS, ScenarioItem, Section, SettingValue, Settings, Target, Variation, VariedValue,
@@ -41,8 +41,12 @@ settings! {
         /// random strength between 10 % and 100 % of `strength`.
         pub strength: f64 = const { 1.0 }, KeyKind::Float { min: 0.01, max: 1.0 };
         /// Kinds of fault that swarm testing can inject, by default all kinds that the protocol
-        /// tolerates, except those that must be named here, such as `kill`.
+        /// tolerates. Edition 1 injects `kill` and `shutdown` only if they are named here.
         pub kinds: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::SwarmFault);
+        /// Kinds of fault on which most seeds concentrate. Unlike `kinds`, the key excludes no other
+        /// kind, so it suits a `[[variant]]`. By default, each seed favours the faults that test one
+        /// of its settings.
+        pub favours: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::SwarmFault);
         /// Probability that a seed injects additional faults at critical moments, such as the
         /// election of a leader. By default, faults occur only at random times.
         pub moment_chance as moments: Probability = Probability::NEVER;
@@ -59,7 +63,7 @@ settings! {
         pub min_nodes: Option<u32> = None, CLUSTER_SIZE;
         /// Each seed draws the number of nodes between `min_nodes` and `max_nodes`, and three most
         /// often. It draws no size that conflicts with other settings. The key has no effect if the
-        /// scenario sets `nodes`. If the protocol has roles, a seed of version 2 instead gives one role
+        /// scenario sets `nodes`. If the protocol has roles, a seed of edition 2 instead gives one role
         /// a node more or less, unless the scenario sets the size of that role.
         pub max_nodes: Option<u32> = None, CLUSTER_SIZE;
         /// If true, each seed also varies settings of the protocol. Each setting remains unchanged
@@ -77,13 +81,14 @@ settings! {
         /// Version of the search. Version 2
         /// turns on `check.health` and `check.restart`. It also varies the sizes of roles, the timeout
         /// of clients, the bandwidth, the offset of clocks and the jitter of timers, and has more
-        /// settings and bursts.
+        /// settings and bursts. Version 3 draws all keys from their declarations, injects any tolerated
+        /// fault at any moment, and turns on `check.rules`.
         pub version: u64 = const { 1 }, VERSION;
         /// Version of a seed that names none, by default `version`. When you raise `edition`, set
         /// this key to 1: stored seeds then keep their runs, and sweeps write new seeds
-        /// as `0x2a+v2`.
+        /// as `0x2a+v3`.
         pub plain_seeds: Option<u64> = None, VERSION;
-        /// If true, some seeds of version 2 replace `clients.timeout`. The default is true, unless
+        /// If true, some seeds of edition 2 replace `clients.timeout`. The default is true, unless
         /// the file sets that key.
         pub varies_timeout as timeouts: bool = const { true };
     }
@@ -152,6 +157,19 @@ pub struct GeneratedSettings {
     pub faults: Vec<(&'static str, Settings)>,
 }
 
+impl GeneratedSettings {
+    /// Lists the scheduled kinds of fault, and those with a probability.
+    pub(crate) fn list_fault_kinds(&self) -> Vec<&'static str> {
+        let has_probability = |name: &&str| self.network.has_key(name) || self.disk.has_key(name);
+        let random = KINDS.iter().filter(|kind| kind.probability.is_some());
+        let random = random.map(|kind| kind.name).filter(has_probability);
+
+        random
+            .chain(self.faults.iter().map(|(kind, _)| *kind))
+            .collect()
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FaultGenerator {
     stream: u32,
@@ -198,6 +216,8 @@ const EXTREMES: u32 = MOMENTS + 5;
 pub(crate) const VARIANT_STREAM: u32 = MOMENTS + 6;
 const CONDITIONS: u32 = MOMENTS + 7;
 const VALUES_OF_CONDITIONS: u32 = MOMENTS + 8;
+pub(crate) const SELECTION_STREAM: u32 = MOMENTS + 9;
+const STRAYS: u32 = MOMENTS + 10;
 
 #[doc(hidden)]
 pub fn list_random_fault_kinds() -> Vec<&'static FaultKind> {
@@ -293,6 +313,9 @@ impl Swarm {
     }
 
     /// If a seed uses several generators of a fault, the list contains the fault several times.
+    ///
+    /// From version 3 of the search on, the faults also depend on the settings of the seed, so only
+    /// [`unfold`](crate::run::unfold) has them.
     pub fn select_fault_kinds(&self, seed: Seed) -> Vec<&'static str> {
         let SelectedFaultsAndSettings {
             mut kinds,
@@ -371,9 +394,33 @@ impl Swarm {
         }
     }
 
-    /// Returns false if `variation` needs a later version of the search.
+    /// Returns false if `variation` belongs to another version of the search. Version 3 draws its
+    /// settings before its faults, in `scenario/draws/`.
     pub(crate) fn has_variation(&self, variation: &Variation) -> bool {
-        self.settings.version > 1 || !variation.excluded_faults.contains(&FIRST_SEARCH)
+        match self.settings.version {
+            1 => !variation.excluded_faults.contains(&FIRST_SEARCH),
+            2 => true,
+            _ => variation.is_for_large_data(),
+        }
+    }
+
+    pub(crate) fn selects_large_data(&self, seed: Seed) -> bool {
+        self.select_conditions(seed).has_large_data()
+    }
+
+    pub(crate) fn aims_at_moments(&self) -> bool {
+        !self.settings.moment_chance.is_zero() || !self.settings.burst_chance.is_zero()
+    }
+
+    /// The themes of the seed have the `favoured` kinds.
+    pub(crate) fn add_stray_faults(
+        &self,
+        seed: Seed,
+        favoured: &[&'static str],
+        drawn: &mut GeneratedSettings,
+    ) {
+        let stream = RandomStream::new(seed, RandomStreamId::Swarm(STRAYS));
+        strays::add_stray_faults(&mut SettingsSampler::new(stream, self, drawn), favoured);
     }
 
     fn select_conditions(&self, seed: Seed) -> Conditions {
@@ -385,7 +432,7 @@ impl Swarm {
         Conditions::choose(&mut stream, self)
     }
 
-    fn selects_extremes(&self, seed: Seed) -> bool {
+    pub(crate) fn selects_extremes(&self, seed: Seed) -> bool {
         let chance = self.settings.extreme_chance;
         !chance.is_zero() && RandomStream::new(seed, RandomStreamId::Swarm(EXTREMES)).chance(chance)
     }
@@ -474,7 +521,12 @@ impl Swarm {
 
         let has_extremes = self.selects_extremes(seed);
         let conditions = self.select_conditions(seed);
-        for (number, variation) in self.variations.iter().enumerate() {
+        let listed = self.variations.iter().filter(|one| one.clauses().is_none());
+        for (number, variation) in listed.enumerate() {
+            if !self.has_variation(variation) {
+                continue;
+            }
+
             let mut stream = stream(SETTINGS + number as u32);
             let has_any = |of: &[&str]| of.iter().any(|kind| kinds.contains(kind));
 
@@ -498,7 +550,6 @@ impl Swarm {
             let is_allowed = |value: &VariedValue| has_extremes || !is_extreme(value);
             if variation.values.get(value).is_some_and(is_allowed)
                 && !has_any(variation.excluded_faults)
-                && self.has_variation(variation)
                 && (conditions.has_large_data() || !variation.is_for_large_data())
             {
                 settings.push((variation, value));
@@ -522,9 +573,21 @@ impl Swarm {
         seed: Seed,
         baseline: &ScenarioSettings<'_>,
     ) -> GeneratedSettings {
+        self.generate_tolerated_settings(seed, baseline, &[])
+    }
+
+    /// The settings of the seed do not tolerate the `excluded` faults and conditions.
+    pub(crate) fn generate_tolerated_settings(
+        &self,
+        seed: Seed,
+        baseline: &ScenarioSettings<'_>,
+        excluded: &[&'static str],
+    ) -> GeneratedSettings {
         let mut drawn = GeneratedSettings::default();
         let plan = self.plan_seed(seed);
-        let selection = self.select_without_unsafe_leases(&plan, baseline.protocol);
+        let mut selection = self.select_without_unsafe_leases(&plan, baseline.protocol);
+        selection.excluded.extend(excluded);
+
         let stream = |number| RandomStream::new(seed, RandomStreamId::Swarm(number));
         let mut sampler = SettingsSampler::new(stream(ENVIRONMENT), self, &mut drawn);
 
@@ -824,7 +887,7 @@ fn overwrite_settings(settings: &mut Settings, more: &Settings) {
     }
 }
 
-fn scale_durations(settings: &Settings, percent: u64) -> Settings {
+pub(crate) fn scale_durations(settings: &Settings, percent: u64) -> Settings {
     let mut scaled = settings.clone();
     for (key, value) in settings.iter() {
         if let SettingValue::Duration(duration) = value {
@@ -929,6 +992,18 @@ impl<'a> SettingsSampler<'a> {
                 .expect("a fault was added")
         };
         self
+    }
+
+    /// The swarm must be able to select `kind`.
+    pub(super) fn run_generator_of(&mut self, kind: &'static str) {
+        let mut generators = self.swarm.list_usable_fault_generators();
+        generators.retain(|(own, _)| own.name == kind);
+        let (_, generator) = self.choose(&generators);
+
+        self.kind = kind;
+        self.strength = self.swarm.settings.strength;
+        self.select_section(|drawn| &mut drawn.network);
+        (generator.draw)(self);
     }
 
     pub(super) fn count_fault_tables(&self) -> usize {

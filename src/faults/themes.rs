@@ -169,6 +169,6 @@ impl Theme {
     }
 }
 
-pub(super) fn choose_item<T: Clone>(draws: &mut impl Draw, items: &[T]) -> Option<T> {
+pub(crate) fn choose_item<T: Clone>(draws: &mut impl Draw, items: &[T]) -> Option<T> {
     (!items.is_empty()).then(|| items[draws.below(items.len() as u64) as usize].clone())
 }

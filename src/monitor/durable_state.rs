@@ -11,7 +11,7 @@ use crate::process::StateDescription;
 
 pub(crate) const DURABLE_STATE: CheckSpec = CheckSpec {
     name: "durable-state",
-    doc: "With `check.restart`: a node that restarts at the end of the run recovers the entries, promises, registers and durable variables that it has reported.",
+    doc: "With `check.restart`: a node that restarts at the end of the run recovers the entries, promises, registers and durable variables that it has reported. With `check.rules`, so does a node at a crash, and no message announces an unsynced write.",
 };
 
 /// The durable parts of one incarnation of a node.
@@ -143,6 +143,16 @@ impl DurableState {
 
     /// Describes the first part that `recovered` lacks, or has with an earlier or another value.
     pub(crate) fn find_loss(&self, node: NodeId, recovered: &DurableState) -> Option<Evidence> {
+        self.find_loss_at(node, None, recovered)
+    }
+
+    /// `at` is the time of a restart before the end of the run.
+    pub(crate) fn find_loss_at(
+        &self,
+        node: NodeId,
+        at: Option<SimTime>,
+        recovered: &DurableState,
+    ) -> Option<Evidence> {
         let (part, reported, found) = self
             .find_lost_description(recovered)
             .or_else(|| self.find_lost_snapshot(recovered))
@@ -155,9 +165,10 @@ impl DurableState {
             _ => "lost-variable",
         };
         let name = part.format_name();
+        let when = at.map_or(String::new(), |at| format!(" at {at}"));
         let found = found.unwrap_or_else(|| "none".to_owned());
         let message = format!(
-            "a restart of {node} loses its {name}: the node reported {reported}, but recovers {found}"
+            "a restart of {node}{when} loses its {name}: the node reported {reported}, but recovers {found}"
         );
 
         Some(

@@ -21,13 +21,19 @@ pub(crate) const COST: CheckSpec = CheckSpec {
 
 pub(crate) const RETENTION: CheckSpec = CheckSpec {
     name: "retention-after-heal",
-    doc: "With `check.health`: after all faults, each journal returns to at most four times its largest size in a run without faults.",
+    doc: "With `check.health`: after all faults, each journal returns to at most four times its largest size in a run without faults. With `check.rules`, each collection in memory returns to its limit.",
 };
 
-pub(crate) const HEALTH_CHECKS: [CheckSpec; 4] = [COMPLETION, STABILITY, COST, RETENTION];
+pub(crate) const DRILL: CheckSpec = CheckSpec {
+    name: "drill",
+    doc: "With `check.drill`: while one node of a healthy cluster is cut off, the outage, the elections and the messages stay within their bounds. An accepted command has its effect.",
+};
+
+pub(crate) const HEALTH_CHECKS: [CheckSpec; 5] = [COMPLETION, STABILITY, COST, RETENTION, DRILL];
 
 pub(crate) const INSTALLED_SNAPSHOTS: &str = "installed snapshots";
 
+pub(crate) const NEW_LEADERS: &str = "new leaders";
 pub(crate) const ELECTIONS: &str = "elections";
 
 pub(crate) fn list_usual_disruptions(
@@ -35,7 +41,7 @@ pub(crate) fn list_usual_disruptions(
     events: &ProtocolEvents,
 ) -> Vec<(&'static str, u64)> {
     let mut all = vec![
-        ("new leaders", leader_terms),
+        (NEW_LEADERS, leader_terms),
         ("changes of members", events.member_changes),
         (INSTALLED_SNAPSHOTS, events.snapshots_installed),
     ];

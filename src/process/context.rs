@@ -124,7 +124,8 @@ pub trait ProcessHost<P: Process> {
     }
 
     /// Reports that the next message or response continues the work of an earlier handler of this
-    /// node, which the process has held back. Only the parts of latency depend on this call.
+    /// node, which the process has held back. Only the parts of latency and the explanations of
+    /// failures depend on this call.
     fn resume_cause(&mut self, cause: CauseId, wait: WaitReason) {
         let _ = (cause, wait);
     }

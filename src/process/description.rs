@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::hash::Hash;
 
+use super::rules::StateRules;
 use crate::base::Digest;
 
 /// Comparing a whole log after each event would take quadratic time.
@@ -32,6 +33,8 @@ pub struct StateDescription {
     /// The index of the first entry of the log.
     pub(crate) first_index: u64,
     entry_hashes: BTreeMap<u64, u64>,
+    /// `None` unless `check.rules` asks for the description.
+    pub(crate) rules: Option<StateRules>,
 }
 
 #[derive(Debug)]

@@ -21,6 +21,7 @@ mod open_work;
 mod quorum;
 mod recovery;
 mod roles;
+mod rules;
 mod scope;
 mod shared_answers;
 mod status;
@@ -48,6 +49,7 @@ pub(crate) use quorum::{MAX_NAMED, format_node_list};
 pub use recovery::{OnCorruption, RecoveredJournal};
 pub(crate) use roles::describe_in_cluster;
 pub use roles::{Call, Either, FirstRoleClient, RoleConfig, TwoRoles};
+pub(crate) use rules::Collection;
 pub use scope::{OutputWrapper, ResponseDestination};
 #[doc(hidden)]
 pub use shared_answers::SharedAnswers;
@@ -234,6 +236,14 @@ pub trait Process: Sized {
     /// calls it at its end, and a restart must recover the log and the durable variables.
     fn describe_state(&self, state: &mut StateDescription) {
         let _ = state;
+    }
+
+    /// Returns the name and the value of a [lower bound](StateDescription::add_lower_bound) that
+    /// must be durable before `message` leaves, such as the index in an acknowledgement. With
+    /// `check.rules`, an early message fails `durable-state`, even if no node crashes.
+    fn announcement(message: &Self::Message) -> Option<(&'static str, u64)> {
+        let _ = message;
+        None
     }
 
     /// Lists the work that the node must finish without faults, such as a change of members or a

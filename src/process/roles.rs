@@ -549,6 +549,13 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload> Proces
         )
     }
 
+    fn announcement(message: &Self::Message) -> Option<(&'static str, u64)> {
+        match message {
+            Either::First(own) => A::announcement(own),
+            Either::Second(own) => B::announcement(own),
+        }
+    }
+
     fn describe_state(&self, state: &mut StateDescription) {
         match &self.process {
             Either::First(process) => process.describe_state(state),

@@ -3,9 +3,9 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use crate::base::{ClientId, Digest, cold_path};
+use crate::base::{ClientId, Digest, SimTime, cold_path};
 use crate::monitor::{name_hash, name_state};
-use crate::process::{Context, Payload, Process, RequestId};
+use crate::process::{Context, Payload, Process, RequestId, StateDescription};
 use crate::replication::{KvCommand, LogResponse, StateMachine};
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -112,4 +112,20 @@ impl Read {
             LogResponse::Done(machine.read(self.key)),
         );
     }
+}
+
+/// A log has `applied` entries that a snapshot could replace. It keeps `keep` of them, and takes a
+/// snapshot `after` this many more.
+pub(super) fn describe_log_length(
+    applied: u64,
+    after: u64,
+    keep: u64,
+    state: &mut StateDescription,
+) {
+    state.add_collection("applied log entries", applied as usize, after + keep);
+}
+
+/// A restarted node cannot know when it last granted a lease, so it must assume that it just has.
+pub(super) fn describe_granted_lease(granted_at: Option<SimTime>, state: &mut StateDescription) {
+    state.add_lower_bound("count of granted leases", granted_at.is_some().into());
 }

@@ -1,6 +1,7 @@
 //! Describes keys, faults, checks and other names for `atropos explain`.
 
 use super::columns::{MAX_WIDTH, align_columns, shorten_text_to_line, wrap_and_indent_paragraph};
+use super::draws::describe_draws;
 use super::editions::describe_default;
 use super::output_names::{OutputRow, find_meaning_of_message};
 use super::{Reference, Topic};
@@ -220,6 +221,10 @@ impl Reference {
         ];
         if (section, key.name) == ("", "edition") {
             rows.extend(self.list_rows_of_editions());
+        }
+
+        if let Some(protocol) = self.protocol(section) {
+            rows.push(("drawn", describe_draws(protocol, key)));
         }
 
         let mut random_faults = self.list_keys_of_random_faults();

@@ -4,6 +4,7 @@
 //! Use a [`Reference`] to publish a JSON Schema or a guide that includes your own protocols.
 
 mod columns;
+mod draws;
 mod editions;
 mod example;
 mod explain;

@@ -32,6 +32,10 @@ impl<T> ReadQueue<T> {
         self.queued.push(read);
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.in_round.len() + self.queued.len()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.queued.is_empty() && self.in_round.is_empty()
     }

@@ -1,7 +1,5 @@
 //! Formats the tables of a run, which `atropos run --verbose` prints.
 
-use std::collections::BTreeSet;
-
 use super::accounts::{
     describe_dirty_reads, describe_share_of_lost_writes, format_accounts, format_further_figures,
 };
@@ -18,6 +16,7 @@ use crate::monitor::Election;
 use crate::run::{
     CheckResult, CheckStatus, FaultOccurrence, LIVENESS, MeasurementResult, Measures,
     OutageAccount, Outcome, PANIC, ReadStaleness, WriteLosses, create_scenario_for_seed,
+    name_faults_of_seed, unfold,
 };
 use crate::scenario::Scenario;
 
@@ -233,22 +232,26 @@ pub(super) fn format_choices_of_run(
     }
 
     if let Some(swarm) = &scenario.swarm {
-        let mut kinds = swarm.select_fault_kinds(outcome.seed);
-        let mut seen = BTreeSet::new();
-        kinds.retain(|kind| seen.insert(*kind));
-        kinds.extend(
-            swarm
-                .selects_faults_at_moments(outcome.seed)
-                .then_some("faults at critical moments"),
-        );
-        kinds.extend(swarm.selects_bursts(outcome.seed).then_some("bursts"));
-
+        let kinds = name_faults_of_seed(scenario, swarm, outcome.seed);
         let kinds = if kinds.is_empty() {
             "none".to_owned()
         } else {
             kinds.join(", ")
         };
         text += &format!("faults selected by this seed: {kinds}\n");
+    }
+
+    if scenario.private().draws.is_some() {
+        let of_seed = unfold(scenario, outcome.seed);
+        let all = of_seed.protocol_settings.iter_written();
+        let drawn = all.filter(|(key, value)| scenario.protocol_settings.get(key) != Some(value));
+        let drawn: Vec<String> = drawn
+            .map(|(key, value)| format!("{key} = {value}"))
+            .collect();
+
+        if !drawn.is_empty() {
+            text += &format!("settings drawn by this seed: {}\n", drawn.join(", "));
+        }
     }
 
     if !results.set.is_empty() {

@@ -166,11 +166,7 @@ impl Caveats {
             }
 
             let missing = effects.explain_missing_effect(index, &fault.action);
-            let was_effective = match missing {
-                Some(MissingEffect::Refused { refused, sent, .. }) => refused < sent,
-                _ => missing.is_none(),
-            };
-            if was_effective {
+            if effects.had_effect(index, &fault.action) {
                 self.effective_faults.push(Arc::clone(origin));
             }
 

@@ -77,7 +77,7 @@ use crate::scenario::Scenario;
 /// | `invariants { function: "doc", }` | [invariants](crate::monitor::Invariants) | `ctx.observe(event)` |
 /// | `counters { function, }` | counters in the results, each a `fn(&mut u64, &Observation)` | `ctx.observe(event)` |
 /// | `commands { Name: "doc", }` | admin commands without arguments | `type Admin = Command;` |
-/// | `variations { setting: [value, …], }` | values that swarm testing tries: flags, whole numbers, words, or durations such as `"1500ms"` | |
+/// | `variations { setting: [value, …], }` | values that swarm testing tries in all editions, in place of the usual [draws](crate::settings!#draws): flags, whole numbers, words, or durations such as `"1500ms"` | |
 /// | `max_down = "minority";` | the [number of nodes](crate::base::keys::Key::max_down) that may be down or recovering | |
 /// | `transactions = DirectTransactions;` | clients that send [transactions](crate::workload::TransactionStore) through this service, and their keys | `config.transactions` |
 /// | <code>clients = \|scenario\| …;</code> | a `Vec` of your own clients, in place of those that read and write keys | |
@@ -167,6 +167,11 @@ macro_rules! protocol {
                 &const { [$($crate::protocol!(@varied $varied $value)),+] },
             )),+)?];
 
+            const DRAWS_OF_CONFIG: &[keys::Variation] = {
+                #[allow(unused_imports, reason = "a struct of `settings!` has its own draws")]
+                use keys::WithoutDraws as _;
+                <<$Node as Process>::Config>::DRAWS
+            };
             const DECLARED_KEYS: &[keys::Key] = $crate::protocol!(
                 @join keys::Key::moments(&[]);
                 KEYS_OF_CONFIG
@@ -226,7 +231,11 @@ macro_rules! protocol {
                 .with_bugs(DECLARED_BUGS)
                 .with_checks($crate::concat_slices![DECLARED_INVARIANTS, $crate::run::CHECKS])
                 .with_admin_commands(DECLARED_COMMANDS)
-                .with_variations(DECLARED_VARIATIONS)
+                .with_variations($crate::protocol!(
+                    @join keys::Variation::new("", &[]);
+                    DECLARED_VARIATIONS,
+                    DRAWS_OF_CONFIG
+                ))
                 .with_message_kinds(DECLARED_KINDS, KINDS_BETWEEN_NODES)
                 .with_strict_declarations()
         };

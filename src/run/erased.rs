@@ -9,7 +9,9 @@ use crate::base::{ClientId, Digest, LinkId, NodeId, SimDuration, SimTime};
 use crate::engine::{ClusterView, Counters, DiskFaultEffect, Happening, MeasuredJournal, World};
 use crate::faults::FaultAction;
 use crate::monitor::{Cause, Monitor, Subject, Violation, find_cause};
-use crate::process::{AbstractState, Client, ClientTimer, OpenWork, Payload, Process, RequestId};
+use crate::process::{
+    AbstractState, Client, ClientTimer, Collection, OpenWork, Payload, Process, RequestId,
+};
 
 /// Takes the variants that have the same fields in both enums.
 macro_rules! erased_happenings {
@@ -107,6 +109,8 @@ pub(super) trait ErasedWorld {
     fn counters(&self) -> &Counters;
     fn list_open_work(&self, node: NodeId) -> OpenWork;
     fn measure_journals(&self) -> Vec<MeasuredJournal>;
+    fn list_collections(&self, node: NodeId) -> Vec<Collection>;
+    fn find_executing_node(&self, fault: u32, since: SimTime) -> Option<NodeId>;
     fn have_disks_kept_synced_writes(&self) -> bool;
 
     fn find_end_of_clock_steps(&self) -> SimTime;
@@ -153,6 +157,15 @@ impl<P: Process, C: Client<P>> ErasedWorld for World<P, C> {
             process.list_open_work(&mut work);
         }
         work
+    }
+
+    fn list_collections(&self, node: NodeId) -> Vec<Collection> {
+        let rules = self.describe_rules(node).and_then(|state| state.rules);
+        rules.map_or(Vec::new(), |rules| rules.collections)
+    }
+
+    fn find_executing_node(&self, fault: u32, since: SimTime) -> Option<NodeId> {
+        World::find_executing_node(self, fault, since)
     }
 
     fn measure_journals(&self) -> Vec<MeasuredJournal> {

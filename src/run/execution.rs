@@ -10,7 +10,7 @@ use super::observer::RunObserver;
 use super::outcome::Outcome;
 use super::trace::TraceLine;
 use crate::base::{NodeId, SimTime};
-use crate::engine::{CommandTimeout, Power, World};
+use crate::engine::{AuditResult, CommandTimeout, Power, World};
 use crate::history::Event;
 use crate::monitor::{DurableState, Monitor};
 use crate::process::{Client, FinalState, Lineage, Process, StateDescription};
@@ -47,6 +47,10 @@ pub(super) trait Execution {
     fn take_command_timeouts(&mut self) -> Vec<CommandTimeout>;
 
     fn repeat_command(&mut self, timeout: CommandTimeout);
+
+    fn isolate_node(&mut self, node: NodeId, at: SimTime);
+
+    fn finish_audits(&mut self) -> AuditResult;
 
     /// Removes and returns the trace of the calm phase so far.
     fn take_extra_lines(&mut self) -> Vec<TraceLine>;
@@ -159,6 +163,14 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
 
     fn repeat_command(&mut self, timeout: CommandTimeout) {
         self.world.repeat_command(timeout, self.observer);
+    }
+
+    fn isolate_node(&mut self, node: NodeId, at: SimTime) {
+        self.world.isolate_node(node, at, self.observer);
+    }
+
+    fn finish_audits(&mut self) -> AuditResult {
+        self.world.finish_audits()
     }
 
     fn take_extra_lines(&mut self) -> Vec<TraceLine> {

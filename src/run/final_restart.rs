@@ -3,6 +3,7 @@
 //! It has two parts. First, the copy reads all that the node has written, and must recover what the
 //! node has reported. That finds omitted writes and wrong recoveries. Then all copies read only their
 //! synced records, and must together have each write that a client has seen acknowledged.
+//! With `check.rules`, the check also has the results of `engine/audits.rs`.
 
 use super::execution::Execution;
 use super::losses::LossAccount;
@@ -29,7 +30,7 @@ pub(super) fn check_durable_state(
     scenario: &Scenario,
     setup: &RunSetup,
     reported: Vec<DurableState>,
-    execution: &dyn Execution,
+    execution: &mut dyn Execution,
     outcome: &mut Outcome,
 ) -> Option<CheckResult> {
     let name = DURABLE_STATE.name;
@@ -42,6 +43,13 @@ pub(super) fn check_durable_state(
     if setup.has_durable_writes && execution.world().have_disks_kept_synced_writes() {
         results.push(compare_with_power_loss(scenario, execution, outcome));
     }
+
+    results.push(
+        catch_panic_in_sweep(|| execution.finish_audits()).unwrap_or_else(|panic| {
+            let message = format!("a restart of a node panics: {panic}");
+            Some(Err(Evidence::new("failed-restart", message)))
+        }),
+    );
 
     for result in results {
         match result {

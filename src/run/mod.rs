@@ -30,6 +30,7 @@ mod final_restart;
 mod hang;
 mod health;
 mod in_transit;
+mod ingredients;
 mod invariants;
 mod isolation;
 mod judge;
@@ -65,6 +66,7 @@ pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
 pub(crate) use health::allow_twins;
 pub(crate) use in_transit::MessagesInTransit;
+pub(crate) use ingredients::{Ingredient, Ingredients};
 pub(crate) use latency::{
     LatencyPart, LatencyParts, LatencyPool, MeanLatencyParts, RunLatencyParts,
     run_with_latency_parts,
@@ -90,6 +92,7 @@ pub use protocol::{Protocol, ProtocolRunner};
 pub(crate) use serving_nodes::create_clients_of_serving_nodes;
 pub use simulate::Simulation;
 pub use states::ReachedState;
+pub(crate) use swarm::name_faults_of_seed;
 pub use swarm::{create_scenario_for_seed, to_toml, unfold};
 pub(crate) use trace::describe_message_loss;
 pub use trace::{TraceLine, Watcher};

@@ -126,6 +126,8 @@ pub struct PrivateOutcome {
     pub(crate) blocked_work: Option<String>,
     /// Only [`run_with_latency_parts`](super::run_with_latency_parts) measures them.
     pub(crate) latency_parts: Option<super::RunLatencyParts>,
+    /// Only a seed of version 3 of the search has them.
+    pub(crate) ingredients: Option<super::Ingredients>,
     /// Only the twin of a run has these figures.
     pub(super) baseline: Option<Box<Baseline>>,
     /// The sorted indices of the lost writes and dirty reads, if `durability` has needed them.

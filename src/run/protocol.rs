@@ -35,7 +35,7 @@ use crate::scenario::{LINEARIZABLE, ProtocolSpec, Scenario, ValidationContext};
 /// | --- | --- |
 /// | use the shipped clients | `Simulation::with_clients`, with `ServiceClient::all(DirectService, …)` |
 /// | plant a bug | [`with_bugs`](Self::with_bugs), and `scenario.has_bug` |
-/// | add settings | `settings!`, `with_keys(YourConfig::KEYS)`, and `YourConfig::read(&scenario.protocol_settings)` |
+/// | add settings | `settings!`, `with_keys(YourConfig::KEYS)`, `with_variations(YourConfig::DRAWS)`, and `YourConfig::read(&scenario.protocol_settings)` |
 /// | add critical moments or a fault model | `Key::moments` or `Key::max_down`, joined to the other keys with `concat_slices!` |
 /// | name the kinds of message | `with_message_kinds(Message::KINDS, …)` |
 /// | check invariants | [`with_checks`](Self::with_checks), and `Simulation::with_monitor` with `Invariants` or your own `Monitor` |
@@ -148,7 +148,8 @@ impl Protocol {
         self
     }
 
-    /// Adds settings that swarm testing varies.
+    /// Adds settings that swarm testing varies, such as the `DRAWS` of a struct from
+    /// [`settings!`](crate::settings!).
     #[must_use]
     pub const fn with_variations(mut self, variations: &'static [Variation]) -> Self {
         self.spec.varies = variations;

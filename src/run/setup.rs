@@ -16,6 +16,10 @@ pub(super) struct RunSetup {
     pub(super) recovery_time: SimDuration,
     /// The time that a client without retries may need to find a node that answers.
     pub(super) search_time: SimDuration,
+    /// A leader without a quorum stops leading within this time.
+    pub(super) step_down_time: Option<SimDuration>,
+    /// The admin commands that change the leader or the members.
+    pub(super) role_commands: Vec<&'static str>,
     pub(super) allows_extra_time: bool,
     pub(super) has_durable_writes: bool,
     pub(super) max_damaged_disks: Option<u32>,
@@ -38,6 +42,8 @@ impl RunSetup {
             quorum: None,
             recovery_time: SimDuration::from_secs(10),
             search_time: SimDuration::ZERO,
+            step_down_time: None,
+            role_commands: Vec::new(),
             allows_extra_time: true,
             has_durable_writes: false,
             max_damaged_disks: None,

@@ -25,7 +25,7 @@ use crate::check::{Model, ModelName, SelectedModel};
 use crate::engine::{AddedSettings, EnvironmentConfig, NodeConfig, World};
 use crate::monitor::Monitor;
 use crate::process::{BootKind, Client, Context, FinalState, Lineage, NoClient, Process};
-use crate::scenario::{NodeSettings, Scenario};
+use crate::scenario::{NodeKind, NodeSettings, Scenario};
 use crate::workload::{TransactionClient, TransactionService};
 
 /// Runs a scenario with the nodes, clients, invariants and model of a protocol.
@@ -214,6 +214,22 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
+    /// Sets the time within which a leader without a quorum stops leading, for the check `drill`.
+    /// With `None`, which is the default, it may lead until it learns of a successor.
+    #[must_use]
+    pub fn with_step_down_time(mut self, time: Option<SimDuration>) -> Self {
+        self.setup.step_down_time = time;
+        self
+    }
+
+    /// Names the admin commands that change the leader, its term or the members. The check `drill`
+    /// fails if a healthy cluster neither does that nor refuses the command.
+    #[must_use]
+    pub fn with_role_commands(mut self, names: impl IntoIterator<Item = &'static str>) -> Self {
+        self.setup.role_commands = names.into_iter().collect();
+        self
+    }
+
     /// Counts lost writes exactly. At the end of the run, `find` returns the [`Lineage`]s of the
     /// data from which the cluster would continue. Each acknowledged write that none of them
     /// contains is lost. Without this function, a run reports only the losses that its history
@@ -387,6 +403,12 @@ impl<P: Process> ClusterSetup<P> {
         }
         if !scenario.list_health_checks().is_empty() {
             world.measure_compactions();
+        }
+        if private.check.checks_rules
+            && private.check.restarts_nodes
+            && private.node_kind == NodeKind::Model
+        {
+            world.start_audits();
         }
 
         for &(node, time) in &setup.service_times {

@@ -1,8 +1,10 @@
 //! Replaces swarm testing in a scenario with the random faults and settings of one seed.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use crate::base::keys::Settings;
 use crate::base::{ForkedSeed, Seed, SimDuration, SimTime};
 use crate::faults::ScheduledFault;
 use crate::faults::swarm::{GeneratedSettings, ScenarioSettings, Swarm};
@@ -32,15 +34,44 @@ fn unfold_variant(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
     Cow::Owned(unfolded)
 }
 
-fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scenario {
-    let baseline = ScenarioSettings {
+fn create_baseline(scenario: &Scenario) -> ScenarioSettings<'_> {
+    ScenarioSettings {
         protocol: &scenario.protocol_settings,
         latency: &scenario.network.links.latency,
         sync: &scenario.disk.sync,
         clients: scenario.clients.clients,
         timeout: scenario.clients.timeout,
         think: scenario.clients.open.is_none(),
+    }
+}
+
+/// Names the kinds of fault of `seed`, each once, and the ways in which it times them.
+pub(crate) fn name_faults_of_seed(
+    scenario: &Scenario,
+    swarm: &Swarm,
+    seed: Seed,
+) -> Vec<&'static str> {
+    let declared = scenario.draw_seed(seed, &create_baseline(scenario));
+    let (swarm, mut kinds) = match &declared {
+        Some(drawn) => (&drawn.swarm, drawn.settings.list_fault_kinds()),
+        None => (swarm, swarm.select_fault_kinds(seed)),
     };
+
+    let mut seen = BTreeSet::new();
+    kinds.retain(|kind| seen.insert(*kind));
+    kinds.extend(
+        swarm
+            .selects_faults_at_moments(seed)
+            .then_some("faults at critical moments"),
+    );
+    kinds.extend(swarm.selects_bursts(seed).then_some("bursts"));
+    kinds
+}
+
+fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scenario {
+    let baseline = create_baseline(scenario);
+    let declared = scenario.draw_seed(seed, &baseline);
+    let swarm = declared.as_ref().map_or(swarm, |drawn| &drawn.swarm);
     let apply_if_valid = |drawn: GeneratedSettings| {
         let applied = scenario.with_drawn_settings(drawn).ok();
         applied.filter(|one| one.find_setting_conflict().is_none())
@@ -53,12 +84,18 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
     // Most seeds have neither forks nor a conflict, and apply their settings only once.
     let first_attempt = forks
         .is_empty()
-        .then(|| swarm.generate_random_settings(seed, &baseline))
+        .then(|| match &declared {
+            Some(drawn) => drawn.settings.clone(),
+            None => swarm.generate_random_settings(seed, &baseline),
+        })
         .and_then(apply_if_valid);
 
     let mut unfolded = first_attempt.unwrap_or_else(|| {
         let is_valid = |drawn: &GeneratedSettings| apply_if_valid(drawn.clone()).is_some();
-        let mut drawn = swarm.generate_settings_without_conflicts(seed, &baseline, is_valid);
+        let mut drawn = match &declared {
+            Some(drawn) => remove_conflicts(drawn.settings.clone(), is_valid),
+            None => swarm.generate_settings_without_conflicts(seed, &baseline, is_valid),
+        };
 
         let usual_end = scenario.liveness.healing.map(|healing| healing.at);
         let healing = early_end.or(usual_end).unwrap_or(SimTime::MAX);
@@ -73,6 +110,10 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
                 )
             })
     });
+
+    if let Some(drawn) = &declared {
+        unfolded.fit_checks_to_draws(scenario, &drawn.check);
+    }
 
     // The faults of the scenario file stay in effect.
     let end_of = |fault: &ScheduledFault| {
@@ -90,6 +131,22 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
     }
 
     unfolded
+}
+
+/// The drawn keys of the protocol are valid with the latencies and the clients of the scenario.
+fn remove_conflicts(
+    mut drawn: GeneratedSettings,
+    is_valid: impl Fn(&GeneratedSettings) -> bool,
+) -> GeneratedSettings {
+    if !is_valid(&drawn) {
+        drawn.network.remove_setting("latency");
+        drawn.network.remove_setting("bandwidth");
+        drawn.disk.remove_setting("sync");
+    }
+    if !is_valid(&drawn) {
+        drawn.clients = Settings::default();
+    }
+    drawn
 }
 
 /// A seed with bursts ends its faults early, but not before the faults that the file schedules once.

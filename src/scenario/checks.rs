@@ -1,11 +1,14 @@
 //! Declares and decodes the sections `[check]` and `[liveness]`.
 
+use std::sync::Arc;
+
 use super::decode::{DecodedTable, Decoder};
 use super::document::DecodedNetwork;
 use super::sections::{EXPECT, SWARM, YEAR};
 use super::{NodeSettings, Scenario};
 use crate::base::keys::{
-    KeyKind, KeyProblem, ScenarioItem, Section, SettingValue, format_exact_duration, settings,
+    KeyKind, KeyProblem, ScenarioItem, Section, SettingValue, choices, format_exact_duration,
+    settings,
 };
 use crate::base::{Probability, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Level, Measure};
@@ -65,6 +68,15 @@ settings! {
         pub cost: Option<bool> = None;
         /// Turns the check `retention-after-heal` on or off. The default is `health`.
         pub retention: Option<bool> = None;
+        /// If true, `durable-state` also audits crashes and messages during the run, and
+        /// `retention-after-heal` also the memory of nodes. The digest of the run stays the same.
+        pub checks_rules as rules: bool = const { false };
+        /// What the cluster must cope with once it is healthy again, for the check `drill`: the
+        /// isolation of its leader or of another node, or one admin command of the run. The default
+        /// is `none`, but swarm testing draws the key since edition 2.
+        #[draw(values = ["isolate-leader", "isolate-follower"], chance = 0.15, injects = ["partition"])]
+        #[draw(values = ["command"], chance = 0.25, injects = ["admin"])]
+        pub drill: Drill = const { Drill::None };
         /// Maximum number of steps of a search for an order of operations, for an order of the
         /// versions in transactions, or for the sum of a program's counter. If a search needs more,
         /// the verdict is unknown. The default is 400,000,000 for an order of operations, and grows
@@ -74,11 +86,34 @@ settings! {
     pub fn from_settings(settings: &Settings) -> Self;
 }
 
+choices! {
+    /// The values of `check.drill`.
+    #[doc(hidden)]
+    #[non_exhaustive]
+    pub enum Drill {
+        /// The run has no drill.
+        None = "none",
+        /// A partition cuts off the leader.
+        IsolateLeader = "isolate-leader",
+        /// A partition cuts off another member.
+        IsolateFollower = "isolate-follower",
+        /// An operator repeats a command of the run.
+        Command = "command",
+    }
+}
+
 impl Scenario {
     /// Names the checks of the calm phase. Without any, the run has no such phase.
     pub(crate) fn list_health_checks(&self) -> Vec<&'static str> {
         let own = &self.private().check;
-        let switches = [own.completion, own.stability, own.cost, own.retention];
+        let has_drill = Some(own.drill != Drill::None);
+        let switches = [
+            own.completion,
+            own.stability,
+            own.cost,
+            own.retention,
+            has_drill,
+        ];
 
         HEALTH_CHECKS
             .iter()
@@ -159,6 +194,7 @@ impl Decoder<'_> {
         self.add_nonempty_section_settings("[check]", &table.settings);
 
         self.private.check = CheckSettings::from_settings(&table.settings);
+        Arc::make_mut(&mut self.private.sections).check = table.settings.clone();
         let CheckSettings {
             levels: written,
             stops_at_violation,

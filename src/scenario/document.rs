@@ -122,11 +122,13 @@ impl<'p> Decoder<'p> {
             disk: disk_table.settings,
             clock: clock.settings.clone(),
             clients: self.locate_settings(&clients_table),
+            check: self.private.sections.check.clone(),
             faults: faults.iter().cloned().zip(fault_tables).collect(),
         };
 
         let mut private = PrivatePart {
             edition: read_edition(self.root),
+            draws: swarm.as_ref().and_then(|_| self.prepare_draws()),
             node_kind: self.protocol?.node_kind(),
             has_fixed_size: self.top.settings.is_set_by_scenario("nodes"),
             has_client_places: placement.table.settings.has_key("clients"),

@@ -72,8 +72,8 @@ pub(crate) const CHANGES: &[EditionChange] = &[
         scope: Scope::Swarm,
         ..switch(
             "swarm.version",
-            ["1", "2"],
-            "Swarm testing draws more faults and settings, and turns on `check.health` and `check.restart`.",
+            ["1", "3"],
+            "Swarm testing draws all keys and tolerated faults, and turns on `check.health`, `check.restart` and `check.rules`.",
         )
     },
     EditionChange {

@@ -8,7 +8,7 @@ use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
 use super::edition::{fit_fault_to_edition, read_edition};
 use super::versions::{VERSION, read_version};
-use super::{Diagnostic, NodeSettings, sections};
+use super::{Diagnostic, NodeSettings, draws, sections};
 use crate::base::keys::{
     AdminArguments, AdminCommand, AdminRequest, KeyKind, KeyProblem, Moment, MomentCondition,
     ScenarioItem, SettingValue, Settings, Target, format_exact_duration,
@@ -480,6 +480,15 @@ impl Decoder<'_> {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
         }
 
+        for kind in settings.favours.iter().flatten() {
+            let is_listed = selected.as_ref().map(|kinds| kinds.contains(kind));
+            if !is_listed.unwrap_or(protocol.survives.contains(&kind.as_str())) {
+                let message =
+                    format!("no seed injects `{kind}`: it must be tolerated, or in `kinds`");
+                self.report_conflict(&KeyProblem::new("favours", message), &[&table]);
+            }
+        }
+
         let mut unused = Vec::new();
         if let Some(own) = own {
             unused = find_clock_faults_unsafe_for_leases(protocol.varies, own);
@@ -492,7 +501,9 @@ impl Decoder<'_> {
                 unused.extend(find_unsafe_clock_faults(protocol.varies, &merged));
             }
         }
-        unused.extend(Swarm::list_opt_in_faults(&list_random_fault_kinds()));
+        if settings.version < draws::FIRST_VERSION {
+            unused.extend(Swarm::list_opt_in_faults(&list_random_fault_kinds()));
+        }
 
         let kinds = match &selected {
             Some(selected) => {

@@ -22,7 +22,7 @@
 //    the edition.
 // 6. `variants` repeats the last two steps for each `[[variant]]` table and cluster size.
 // 7. `versions` repeats the last three steps for the earlier versions of the search.
-// 8. `of_seed` adds the draws of one seed.
+// 8. `draws` selects the settings of one seed, and `of_seed` adds them to the scenario.
 
 mod assignments;
 mod checks;
@@ -32,6 +32,7 @@ mod csv;
 mod decode;
 mod diagnostics;
 mod document;
+pub(crate) mod draws;
 mod edition;
 mod effects;
 mod expectations;
@@ -72,7 +73,7 @@ use std::panic::Location;
 use std::sync::Arc;
 
 pub use crate::base::keys::{DURATION_UNITS, parse_duration};
-pub use checks::{CheckSettings, Liveness, LivenessSettings};
+pub use checks::{CheckSettings, Drill, Liveness, LivenessSettings};
 pub use contestants::{Contestant, ContestantSelection};
 pub use decode::list_protocol_checks;
 pub(crate) use decode::{

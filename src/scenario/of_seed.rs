@@ -28,11 +28,16 @@ impl Scenario {
             protocol,
             faults,
         } = drawn;
-        self.fit_clients_to_workload(&mut clients);
 
         let mut sections = DecodedSections::clone(&self.private().sections);
         let mut unfolded = self.clone();
         unfolded.remove_swarm();
+
+        // From version 3 on, the clients must fit the workload that the seed has drawn.
+        if self.private().draws.is_some() {
+            unfolded.protocol_settings.add_missing(&protocol);
+        }
+        unfolded.fit_clients_to_workload(&mut clients);
 
         // `swarm.timeouts` has already decided that the seed may replace this key.
         if clients.has_key("timeout") {
@@ -49,8 +54,8 @@ impl Scenario {
             ("[clients]", &mut sections.clients, &clients),
             (&own, &mut protocol_settings, &protocol),
         ] {
-            add_missing_settings(settings, drawn);
-            unfolded.edit_written_table(header, |table| add_missing_settings(table, drawn));
+            settings.add_missing(drawn);
+            unfolded.edit_written_table(header, |table| table.add_missing(drawn));
         }
         unfolded.protocol_settings = protocol_settings;
 
@@ -82,6 +87,7 @@ impl Scenario {
     /// Keeps `max_down`, which also limits the faults that the seed has drawn.
     fn remove_swarm(&mut self) {
         self.swarm = None;
+        self.private_mut().draws = None;
 
         self.retain_written_tables("[swarm]", |table| {
             let Some(max_down) = table.count("max_down") else {
@@ -216,12 +222,4 @@ struct Configs {
     disk: DiskConfig,
     clock: ClockConfig,
     clients: WorkloadConfig,
-}
-
-fn add_missing_settings(settings: &mut Settings, drawn: &Settings) {
-    for (key, value) in drawn.iter() {
-        if !settings.is_set_by_scenario(key) {
-            settings.insert_setting(key, value.clone());
-        }
-    }
 }

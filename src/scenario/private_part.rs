@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::draws::Draws;
 use super::edition::EditionChange;
 use super::variants::VariantSet;
 use super::{CheckSettings, Scenario};
@@ -22,6 +23,8 @@ pub struct PrivatePart {
     pub(super) file_without_edition: FileWithoutEdition,
     pub(super) variants: VariantSet,
     pub(super) sections: Arc<DecodedSections>,
+    /// `None` without swarm testing, and before version 3 of the search.
+    pub(crate) draws: Option<Arc<Draws>>,
 
     pub(crate) node_kind: NodeKind,
     pub(crate) check: CheckSettings,
@@ -74,6 +77,7 @@ pub(super) struct DecodedSections {
     pub(super) disk: Settings,
     pub(super) clock: Settings,
     pub(super) clients: Settings,
+    pub(super) check: Settings,
     /// The faults of the file, each with its table. A program can change [`Scenario::faults`].
     pub(super) faults: Arc<[(Fault, Settings)]>,
 }
@@ -97,6 +101,7 @@ impl Default for PrivatePart {
             file_without_edition: FileWithoutEdition(None),
             variants: VariantSet::default(),
             sections: Arc::default(),
+            draws: None,
             node_kind: NodeKind::Model,
             check: CheckSettings::from_settings(&Settings::default()),
             stops_at_recovery: None,

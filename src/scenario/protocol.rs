@@ -314,18 +314,22 @@ pub(super) fn list_tables_for_all_links(
 }
 
 impl Scenario {
-    /// Finds a conflict in a scenario that swarm testing has changed. Ignores settings that have no
-    /// effect.
-    #[doc(hidden)]
-    pub fn find_setting_conflict(&self) -> Option<KeyProblem> {
-        let context = ValidationContext {
+    pub(super) fn create_validation_context(&self) -> ValidationContext<'_> {
+        ValidationContext {
             nodes: Some(self.nodes),
             duration: Some(self.duration),
             network: Some(&self.network),
             disk: Some(&self.disk),
             service_time: Some(self.service_time),
             ..ValidationContext::default()
-        };
+        }
+    }
+
+    /// Finds a conflict in a scenario that swarm testing has changed. Ignores settings that have no
+    /// effect.
+    #[doc(hidden)]
+    pub fn find_setting_conflict(&self) -> Option<KeyProblem> {
+        let context = self.create_validation_context();
         let mut problems = self
             .list_protocol_settings()
             .flat_map(|own| (self.settings_check.0)(&own, &context));

@@ -204,10 +204,14 @@ fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) 
         "swarm.settings",
         "swarm.clients",
         "swarm.timeouts",
+        "swarm.favours",
     ];
     effects.require(has_swarm, is_off, keys);
 
     let scenario = effects.scenario();
+    let has_draws = scenario.private().draws.is_some();
+    effects.require(has_draws, "it needs `edition = 2`", ["swarm.favours"]);
+
     let has_fixed_size = scenario.private().has_fixed_size;
     effects.require(
         scenario.role_keys.is_empty(),
@@ -236,7 +240,7 @@ fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) 
         ["swarm.moments"],
     );
     effects.require(
-        !protocol.varies.is_empty(),
+        !protocol.varies.is_empty() || (has_draws && !protocol.runs_program()),
         "the protocol declares no settings to vary",
         ["swarm.settings"],
     );

@@ -2,7 +2,7 @@
 
 use super::decode::{DecodedTable, Decoder};
 use super::{Effects, ProtocolSpec, Scenario};
-use crate::base::keys::{KeyKind, KeyProblem};
+use crate::base::keys::{KeyKind, KeyProblem, Settings};
 use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, HistoryModel, Measure};
 use crate::workload::{TransactionConfig, TransactionWorkload};
@@ -122,6 +122,18 @@ impl Decoder<'_> {
             self.add_error(table.value_span("measure"), title, label);
         }
     }
+}
+
+/// `settings` would replace the protocol's section of `scenario`.
+pub(super) fn find_conflict_in_section(
+    scenario: &Scenario,
+    settings: &Settings,
+) -> Option<KeyProblem> {
+    scenario.transactions()?;
+
+    let config = TransactionConfig::from_settings(settings);
+    find_conflict_of_steps(&config)
+        .or_else(|| find_conflict_of_keys(&config, scenario.clients.keys.into()))
 }
 
 fn find_conflict_of_steps(config: &TransactionConfig) -> Option<KeyProblem> {

@@ -13,11 +13,12 @@ use toml::de::{DeTable, DeValue};
 use super::assignments::KeepAssignments;
 use super::decode::describe_value;
 use super::diagnostics::quote_input;
+use super::draws::list_drawn_layouts;
 use super::reader::Decoded;
 use super::syntax::merge_tables;
 use super::table_lists::{reject_shared_keys, take_table_list};
 use super::versions::{PLAIN_SEEDS, VERSION, read_key, read_version};
-use super::{Diagnostic, Scenario, sections};
+use super::{Diagnostic, NEWEST_EDITION, Scenario, sections};
 use crate::base::{Digest, Draw, Fork, NEWEST_SEARCH, RandomStream, RandomStreamId, Seed};
 use crate::faults::swarm::VARIANT_STREAM;
 
@@ -247,7 +248,9 @@ pub(super) fn take_variant_tables<'a>(
         if table.versions.is_empty() {
             reject(format!("expected an `until` of at least {since}"));
         } else if since > 1 && read_key(root, VERSION).is_none() && read_version(root) < since {
-            reject(format!("expected `edition = {since}` for this `since`"));
+            reject(format!(
+                "expected `edition = {NEWEST_EDITION}` for this `since`"
+            ));
         }
 
         // A report names the variant of its seed.
@@ -459,7 +462,11 @@ fn list_sizes<'a>(decoded: &Decoded, root: &DeTable<'a>) -> Vec<DeTable<'a>> {
     match (&scenario.role_keys[..], swarm.settings.version) {
         ([], _) => sizes.map(with_nodes).collect(),
         (_, 1) => Vec::new(),
-        _ => list_sizes_of_roles(scenario, root),
+        _ => [
+            list_sizes_of_roles(scenario, root),
+            list_drawn_layouts(scenario, root),
+        ]
+        .concat(),
     }
 }
 

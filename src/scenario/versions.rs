@@ -4,10 +4,13 @@
 //! `swarm.plain_seeds`, a scenario therefore has the variants of its earlier versions too, and the
 //! seeds of its sweeps name their version.
 
+use std::sync::Arc;
+
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::decode::{DecodedTable, Decoder, integer_to_u64};
+use super::draws::{self, Draws};
 use super::edition::{self, read_edition};
 use super::variants::set_count;
 use super::{ProtocolSpec, Scenario, sections};
@@ -16,6 +19,9 @@ use crate::base::{ForkedSeed, NEWEST_SEARCH};
 
 pub(super) const VERSION: &str = "version";
 pub(super) const PLAIN_SEEDS: &str = "plain_seeds";
+
+/// The default version of each edition, from the first one on.
+const VERSION_OF_EDITION: [u64; edition::NEWEST_EDITION as usize] = [1, 3];
 
 impl Scenario {
     /// Returns the version that the seeds of a sweep name, or `None` if a plain seed has the newest
@@ -54,9 +60,8 @@ pub(super) fn read_key(root: &DeTable<'_>, key: &str) -> Option<u64> {
         .filter(|version| (1..=NEWEST_SEARCH).contains(version))
 }
 
-/// Each edition has the version with its own number.
 pub(super) fn read_version(root: &DeTable<'_>) -> u64 {
-    read_key(root, VERSION).unwrap_or(read_edition(root).into())
+    read_key(root, VERSION).unwrap_or(VERSION_OF_EDITION[read_edition(root) as usize - 1])
 }
 
 pub(super) fn list_earlier_versions(root: &DeTable<'_>) -> std::ops::Range<u64> {
@@ -88,11 +93,26 @@ impl Decoder<'_> {
             return;
         }
 
-        for key in ["restart", "health"] {
-            if !check.settings.has_key(key) {
+        for (key, since) in [("restart", 2), ("health", 2), ("rules", 3)] {
+            if self.search_version >= since && !check.settings.has_key(key) {
                 check.settings.insert_setting(key, SettingValue::Bool(true));
             }
         }
+    }
+
+    /// Call this function after the decoders of `[swarm]` and `[check]`.
+    pub(super) fn prepare_draws(&self) -> Option<Arc<Draws>> {
+        let protocol = self
+            .protocol
+            .filter(|_| self.search_version >= draws::FIRST_VERSION)?;
+        let check = &self.private.check;
+        let has_fixed_levels = check.levels.is_some()
+            || check.stops_at_violation
+            || !self.contestants.is_empty()
+            || self.root.contains_key(sections::EXPECT.name)
+            || self.root.contains_key(sections::NODE_SETTINGS.name);
+
+        Some(Arc::new(Draws::new(protocol, !has_fixed_levels)))
     }
 
     /// A seed may replace the timeout of a preset, but not that of a file.

@@ -540,21 +540,20 @@ pub(super) fn list_varied_settings(
             .iter()
             .filter(|one| swarm.has_variation(one))
     });
+    let is_wanted = |drawn: &Settings| drawn.iter().any(|(key, _)| is_selected(key));
+    let mut drawable = scenario.list_drawable_settings(&is_wanted);
     for variation in variations {
         for value in variation.values {
             let mut drawn = Settings::default();
             value.store_value_in_settings(variation.key, &mut drawn);
-            if !drawn.iter().any(|(key, _)| is_selected(key)) {
-                continue;
-            }
+            drawable.push(drawn);
+        }
+    }
 
+    for drawn in drawable {
+        if is_wanted(&drawn) {
             let mut settings = common.clone();
-            for (key, value) in drawn.iter() {
-                if !common.is_set_by_scenario(key) {
-                    settings.insert_setting(key, value.clone());
-                }
-            }
-
+            settings.add_missing(&drawn);
             all.push(settings);
         }
     }

@@ -435,6 +435,12 @@ impl<R: Clone> Disk<R> {
         all
     }
 
+    pub(crate) fn has_pending_writes(&self) -> bool {
+        self.journals
+            .iter()
+            .any(|journal| journal.pending.front().is_some())
+    }
+
     /// Returns false if the disk rejects writes, or has a damaged record.
     pub(crate) fn can_keep_all_writes(&self) -> bool {
         let is_intact = |one: &Journal<R>| one.durable.iter().all(Result::is_ok);

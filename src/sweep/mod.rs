@@ -23,6 +23,7 @@ mod guide;
 mod hung_run;
 mod interrupt;
 mod memory;
+mod pairs;
 mod pool;
 mod record;
 mod seeds;
@@ -61,6 +62,7 @@ pub use interrupt::{Interrupt, Interrupted};
 pub(crate) use memory::{
     MEMORY_LIMIT_HINT, MemoryGuard, find_free_address_space, has_exhausted_memory, read_peak_memory,
 };
+pub(crate) use pairs::PairCoverage;
 pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::OpenLoop;
 use crate::balancing::{BalancingPolicy, BalancingSettings};
-use crate::base::keys::{Key, KeyKind, KeyProblem, Section, SettingType, Settings, keys, settings};
+use crate::base::keys::{
+    Key, KeyKind, KeyProblem, Section, SettingType, Settings, Variation, keys, settings,
+};
 use crate::base::{Latency, NodeId, Probability, SimDuration};
 use crate::concat_slices;
 use crate::network::topology::Topology;
@@ -25,6 +27,10 @@ pub const SECTION: Section = Section {
         PARTIAL_READ_BACK
     ],
 };
+
+/// `faults/swarm.rs` draws the number of clients, their operations and their timing.
+pub(crate) const DRAWS: &[Variation] =
+    concat_slices![WorkloadConfig::DRAWS, ClientBalancing::DRAWS];
 
 const PARTIAL_READ_BACK: &[Key] = keys! {
     /// If true, the final reads of `read_back` need not reach all keys, so no run warns about that.
@@ -64,6 +70,7 @@ settings! {
         pub keys: u32 = 5, KeyKind::count(1..=1_000_000, "keys");
         /// Exponent of the Zipf distribution of keys. With 0, all keys are equally likely. With the
         /// exponent s, the k-th key is k^-s times as likely as the first key.
+        #[draw(values = [1.0, 2.0], chance = 0.15)]
         pub skew: f64 = 0.0, KeyKind::Float { min: 0.0, max: 10.0 };
         /// Ratio of reads, writes and compare-and-set operations.
         pub mix: Mix => Mix::read(settings), Mix::KEYS;
@@ -165,9 +172,14 @@ settings! {
         /// random nodes. `least-request` is Envoy's policy, which can draw the same node twice: the
         /// busiest of n nodes still gets 1/n² of the requests. The difference matters with few
         /// nodes.
+        #[draw(
+            values = ["random", "round-robin", "hash", "fewest-outstanding", "two-choices", "peak-ewma", "least-request"],
+            chance = 0.15,
+        )]
         balance: Option<BalancingPolicy> = None;
         /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls
         /// to 37 %. The default is 10 s.
+        #[draw(values = ["100ms"], chance = 0.5)]
         balance_decay: SimDuration = BalancingSettings::DEFAULT_DECAY, KeyKind::TIMEOUT;
     }
     fn read(settings: &Settings) -> Self;

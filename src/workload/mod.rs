@@ -18,7 +18,7 @@ mod transactions;
 pub use arrivals::{ArrivalPattern, OpenLoop, OperationSchedule, Rate};
 pub use client::ServiceClient;
 pub use config::{Ask, CalmWorkload, Mix, SECTION, WorkloadConfig};
-pub(crate) use config::{NodeChoice, ProbeSettings};
+pub(crate) use config::{DRAWS, NodeChoice, ProbeSettings};
 pub use generator::Generator;
 pub(crate) use maelstrom::{
     ClientAccount, DeadServer, HeldOutput, MaelstromConfig, MaelstromWorkload, MessageCounts,

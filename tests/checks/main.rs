@@ -5,6 +5,7 @@ mod support;
 
 mod canaries;
 mod consistency_levels;
+mod draws;
 mod durable_state;
 mod during_run;
 mod extra_time;
@@ -20,6 +21,7 @@ mod leases;
 mod liveness;
 mod liveness_check;
 mod proven_losses;
+mod rules;
 mod search_versions;
 mod sequential_load;
 mod stopped_clusters;

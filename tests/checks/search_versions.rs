@@ -31,7 +31,7 @@ fn seed_with_a_version_is_parsed_and_printed() {
             (text.to_owned(), Some(2), Seed(last))
         );
     }
-    for text in ["1+v0", "1+v3", "1+v", "1+v2+v2", "1+7@1s+v2", "1+2@0s"] {
+    for text in ["1+v0", "1+v4", "1+v", "1+v2+v2", "1+7@1s+v2", "1+2@0s"] {
         assert!(text.parse::<ForkedSeed>().is_err(), "{text}");
     }
 }
@@ -67,10 +67,10 @@ fn scenario_of_a_seed_repeats_its_run() {
         .filter(|name| name.starts_with("deep/"))
     {
         let scenario = shipped::scenario(name, &[]);
-        assert_eq!(scenario.version_of_new_seeds(), Some(2), "{name}");
+        assert_eq!(scenario.version_of_new_seeds(), Some(3), "{name}");
 
         for number in 0..100 {
-            let seed = ForkedSeed::from(Seed(number)).with_version(Some(2));
+            let seed = ForkedSeed::from(Seed(number)).with_version(Some(2 + number % 2));
             let unfolded = read(&to_toml(&create_scenario_for_seed(
                 &scenario.with_forks(&seed),
                 seed.seed,

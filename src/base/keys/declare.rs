@@ -51,6 +51,35 @@ use crate::base::{Latency, NodeId, Probability, SimDuration};
 ///
 /// A default can depend on earlier fields or function arguments. The documentation omits computed
 /// defaults.
+///
+/// # Draws
+///
+/// Since edition 2, swarm testing draws a key that the scenario does not set. It tries all flags and
+/// words, small values of each count with a default of at least 8, and 75 % or 150 % of all
+/// durations together. It omits values that the validation of the protocol rejects. Attributes
+/// after the doc comment replace that rule for their key:
+///
+/// ```
+/// use atropos::prelude::*;
+///
+/// settings! {
+///     struct StoreConfig {
+///         /// If true, the leader answers reads alone.
+///         #[draw(values = [true], unless = ["step_clock"], favours = ["partition"])]
+///         leases: bool = false;
+///         /// If false, responses do not wait for the disk.
+///         #[draw(never = "a crash then loses writes")]
+///         sync: bool = true;
+///     }
+///     fn read(settings: &Settings) -> Self;
+/// }
+///
+/// assert_eq!(StoreConfig::DRAWS[1].key, "sync");
+/// ```
+///
+/// [`protocol!`](crate::protocol!) finds the attributes. Without that macro, pass `DRAWS` to
+/// [`with_variations`](crate::run::Protocol::with_variations). `docs/reference/draws.md` lists all
+/// clauses.
 #[macro_export]
 macro_rules! settings {
     (
@@ -59,6 +88,7 @@ macro_rules! settings {
             $(
                 $(#[doc = $doc:literal])+
                 $(#[since($since:literal)])?
+                $(#[draw($($clause:tt)*)])*
                 $field_visibility:vis $field:ident $(as $key:ident)?: $type:ty
                 $(= $default:expr $(, $kind:expr $(, $toml:literal)?)?)?
                 $(=> $value:expr $(, $keys:expr)?)?;
@@ -82,6 +112,16 @@ macro_rules! settings {
                         $(= $default $(, $kind $(, $toml)?)?)? $(=> $value $(, $keys)?)?
                     )
                 ),+]
+            };
+
+            /// Lists the attributes `#[draw]` of all fields.
+            #[allow(dead_code, reason = "only the keys of some sections are drawn")]
+            $visibility const DRAWS: &'static [$crate::base::keys::Variation] = {
+                use $crate::base::keys;
+                $crate::protocol!(
+                    @join keys::Variation::new("", &[]);
+                    $($crate::settings!(@draws [$($key)? $field] $([$($clause)*])*)),+
+                )
             };
 
             /// Reads each field from its key in `settings`. A missing key gives the default.
@@ -112,6 +152,11 @@ macro_rules! settings {
     };
     (@keys $key:tt $since:tt $doc:expr, $type:ty => $value:expr) => { &[] as &[keys::Key] };
     (@keys $key:tt $since:tt $doc:expr, $type:ty => $value:expr, $keys:expr) => { $keys };
+    (@draws [$key:ident $($field:ident)?] $([$($clause:tt)*])*) => {
+        &const {
+            [$(keys::Variation::declare_draw(stringify!($key), &[stringify!($($clause)*)])),*]
+        } as &[keys::Variation]
+    };
     (@kind $type:ty) => { <$type as keys::HasDefaultRange>::KIND };
     (@kind $type:ty, $kind:expr) => { $kind };
     (@toml $default:literal) => { Some(stringify!($default)) };
@@ -151,6 +196,25 @@ macro_rules! keys {
     (@toml None) => { None };
     (@toml $default:tt) => { Some(stringify!($default)) };
 }
+
+/// Declares the draws of keys that are no fields of [`settings!`](crate::settings!), such as
+/// `"grid_rows": (values = [2]);`.
+#[allow(unused_macros, reason = "only some protocols have such keys")]
+macro_rules! draws {
+    ($($key:literal: ($($clause:tt)*);)+) => {
+        &const {
+            [$($crate::base::keys::Variation::declare_draw($key, &[stringify!($($clause)*)])),+]
+        }
+    };
+}
+
+/// Gives [`protocol!`](crate::protocol!) the draws of a configuration that lists its keys by hand.
+#[doc(hidden)]
+pub trait WithoutDraws {
+    const DRAWS: &'static [super::Variation] = &[];
+}
+
+impl<T> WithoutDraws for T {}
 
 /// Declares an enum for [`settings!`](crate::settings!). In scenarios, `joint` selects
 /// `Joint = "joint"`.
@@ -217,7 +281,8 @@ macro_rules! choices {
     };
 }
 
-pub(crate) use keys;
+#[allow(unused_imports, reason = "only some protocols use `draws`")]
+pub(crate) use {draws, keys};
 
 /// A Rust type that can store the value of a scenario key.
 #[diagnostic::on_unimplemented(message = "a scenario cannot set a `{Self}`")]

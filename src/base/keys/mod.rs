@@ -8,7 +8,8 @@
 //!   between them as [`KeyProblem`]s.
 //! * [`BugSwitch`], [`CheckSpec`], [`AdminCommand`] and [`Moment`] declare names that a scenario
 //!   can use.
-//! * [`Variation`] lets swarm testing vary a key.
+//! * The attribute `#[draw]` of [`settings!`], or a [`Variation`], says how swarm testing varies a
+//!   key.
 //! * [`Target`] selects the nodes that a fault or an admin command hits.
 //!
 //! A new key with a literal default changes the fingerprint of every scenario that has the section
@@ -33,7 +34,7 @@ pub use command::{AdminArguments, AdminCommand, AdminRequest};
 pub(crate) use declare::keys;
 pub use declare::{HasDefaultRange, SettingType};
 #[doc(hidden)]
-pub use declare::{concatenate_slices, concatenate_with_filler, strip_leading_space};
+pub use declare::{WithoutDraws, concatenate_slices, concatenate_with_filler, strip_leading_space};
 pub use kind::{KeyKind, ScenarioItem};
 pub(crate) use literals::are_equal;
 #[doc(hidden)]
@@ -156,7 +157,8 @@ pub struct BugSwitch {
     pub doc: &'static str,
 }
 
-/// A protocol setting that swarm testing varies.
+/// A protocol setting that swarm testing varies. From version 3 of the search on, an attribute
+/// `#[draw]` of the key takes precedence.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Variation {
     /// The name of a key in the protocol's section.
@@ -195,6 +197,23 @@ impl Variation {
         }
     }
 
+    /// Carries an attribute `#[draw]` to the reader, because neither [`Key`] nor the description
+    /// of a protocol can gain a field.
+    #[doc(hidden)]
+    pub const fn declare_draw(key: &'static str, clauses: &'static [&'static str; 1]) -> Self {
+        Variation {
+            unless: clauses,
+            excluded_faults: &[DECLARED_DRAW],
+            ..Variation::new(key, &[])
+        }
+    }
+
+    /// Returns the text of an attribute `#[draw]`.
+    pub(crate) fn clauses(&self) -> Option<&'static str> {
+        let is_declared = self.excluded_faults == [DECLARED_DRAW];
+        self.unless.first().copied().filter(|_| is_declared)
+    }
+
     pub(crate) fn is_for_large_data(&self) -> bool {
         self.requiring_faults == [LARGE_DATA]
     }
@@ -208,6 +227,9 @@ impl Variation {
         }
     }
 }
+
+/// The entry of [`Variation::excluded_faults`] for [`Variation::declare_draw`].
+const DECLARED_DRAW: &str = "declared-draw";
 
 /// The entry of [`Variation::excluded_faults`] for all seeds of version 1 of the search.
 pub(crate) const FIRST_SEARCH: &str = "version-1";

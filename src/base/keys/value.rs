@@ -232,6 +232,25 @@ impl Settings {
         }
     }
 
+    pub(crate) fn get(&self, key: &str) -> Option<&SettingValue> {
+        self.find(key).map(|setting| &setting.value)
+    }
+
+    /// Lists the keys that have their value not just by default.
+    pub(crate) fn iter_written(&self) -> impl Iterator<Item = (&'static str, &SettingValue)> {
+        let written = self.values.iter().filter(|setting| !setting.is_default);
+        written.map(|setting| (setting.key, &setting.value))
+    }
+
+    /// Takes each key of `more` that is unset or has its default.
+    pub(crate) fn add_missing(&mut self, more: &Settings) {
+        for (key, value) in more.iter() {
+            if !self.is_set_by_scenario(key) {
+                self.insert_setting(key, value.clone());
+            }
+        }
+    }
+
     pub(crate) fn mark_as_protocol_section(mut self) -> Self {
         self.belongs_to_protocol = true;
         self

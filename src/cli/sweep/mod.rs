@@ -607,6 +607,9 @@ fn run_all_seeds(
         sweeps[task.subject]
             .caveats
             .add_run(&outcome.forked_seed(), &outcome.private().caveats);
+        if let (Some(ingredients), None) = (&outcome.private().ingredients, task.regression) {
+            sweeps[task.subject].pairs.add_run(ingredients);
+        }
 
         // The summary counts such runs only as `unknown`.
         if execution.results.memory_exhausted && !has_reported_memory_limit {

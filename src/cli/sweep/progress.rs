@@ -23,11 +23,11 @@ use crate::report::summary_line::{
 };
 use crate::report::wrap::{wrap_last_column, wrap_text};
 use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
-use crate::run::CaveatTally;
+use crate::run::{CaveatTally, unfold};
 use crate::scenario::LocatedError;
 use crate::sweep::{
-    Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, HungSeed, Record, Statistics,
-    SweepSummary, UnusedFeature,
+    Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, HungSeed, PairCoverage, Record,
+    Statistics, SweepSummary, UnusedFeature,
 };
 
 /// Only this number of failures of a scenario get a result folder.
@@ -63,6 +63,8 @@ pub(crate) struct ScenarioSweep<'a> {
     /// The warnings of the scenario, and each mistake in the protocol that a run has shown.
     pub(super) warnings: Vec<LocatedError>,
     pub(super) caveats: CaveatTally,
+    /// Shards do not store the pairs, so `atropos merge` has none.
+    pub(super) pairs: PairCoverage,
     levels_of_losses: LevelsOfLosses,
     /// Counts the runs that have a row in the table.
     seeds: SeedCounts,
@@ -223,6 +225,7 @@ impl<'a> ScenarioSweep<'a> {
             feature_use: FeatureUse::default(),
             warnings: subject.scenario.warnings.clone(),
             caveats: CaveatTally::default(),
+            pairs: PairCoverage::new(&subject.scenario),
             levels_of_losses: LevelsOfLosses::default(),
             seeds: SeedCounts::default(),
             first_permitted_loss: None,
@@ -299,6 +302,7 @@ impl<'a> ScenarioSweep<'a> {
         }
         if lost > Some(0) {
             let variant = self.subject.scenario.with_forks(&record.forked_seed());
+            let variant = unfold(&variant, record.seed);
             let has_reads = record.figures.reports(OptionalFigure::Reads);
             let levels = variant
                 .promises
@@ -568,7 +572,7 @@ impl<'a> ScenarioSweep<'a> {
             return Ok(());
         }
 
-        let mut saved = table.save_sweep_table(&self.summary())?;
+        let mut saved = table.save_sweep_table(&self.summary(), &self.pairs)?;
         if saved.is_table {
             saved.notes.extend(self.remove_old_failures());
         }
@@ -936,6 +940,8 @@ impl<'a> ScenarioSweep<'a> {
             "faults",
             statistics.summarize_faults(&self.list_applicable_faults()),
         ));
+
+        lines.extend(self.pairs.summarize().map(|text| ("pairs", text)));
 
         // The first sentence has the lost writes that no check has noticed.
         lines.push((

@@ -10,7 +10,7 @@ use super::{SweepPlan, SweepScenario};
 use crate::base::Digest;
 use crate::cli::results_folder;
 use crate::report::{FileBatch, FileError, PartialFileWriter, lock_folder};
-use crate::sweep::{Record, SeedRange, Shard, ShardFile, ShardHeader};
+use crate::sweep::{PairCoverage, Record, SeedRange, Shard, ShardFile, ShardHeader};
 
 const FILES: [&str; 2] = ["sweep.csv", "sweep.json"];
 
@@ -141,7 +141,11 @@ impl SweepTable {
         written.map_err(|error| self.draft.create_file_error(&self.name, error))
     }
 
-    pub(super) fn save_sweep_table(mut self, summary: &Value) -> Result<SavedSweep, FileError> {
+    pub(super) fn save_sweep_table(
+        mut self,
+        summary: &Value,
+        pairs: &PairCoverage,
+    ) -> Result<SavedSweep, FileError> {
         if let Some((header, count)) = self.shard.take() {
             return self.save_shard_results(&header, count);
         }
@@ -152,9 +156,18 @@ impl SweepTable {
 
         self.draft
             .write(FILES[1], |file| writeln!(file, "{summary}"))?;
+
+        let mut outdated = Vec::new();
+        if pairs.is_empty() {
+            outdated.push(PairCoverage::FILE);
+        } else {
+            self.draft
+                .write(PairCoverage::FILE, |file| pairs.write_csv(file))?;
+        }
+
         let SweepTable { draft, folder, .. } = self;
         let (is_table, note) =
-            results_folder::publish_results(draft, &folder, FILES, summary, &[])?;
+            results_folder::publish_results(draft, &folder, FILES, summary, &outdated)?;
 
         Ok(SavedSweep {
             path: Some(folder),

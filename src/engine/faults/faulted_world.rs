@@ -161,6 +161,15 @@ impl<P: Process, C> World<P, C> {
         self.observed_by(observer).erase().bring_back_all_nodes(end);
     }
 
+    pub(crate) fn isolate_node<O: Observer<P>>(
+        &mut self,
+        node: NodeId,
+        at: SimTime,
+        observer: &mut O,
+    ) {
+        self.observed_by(observer).erase().isolate_node(node, at);
+    }
+
     pub(crate) fn take_command_timeouts(&mut self) -> Vec<CommandTimeout> {
         std::mem::take(&mut self.core.env.effects.timeouts)
     }

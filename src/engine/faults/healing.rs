@@ -114,6 +114,18 @@ impl dyn FaultedWorld + '_ {
         }
     }
 
+    /// Cuts off `node` from all other nodes at the time `at`. Clients still reach it.
+    pub(super) fn isolate_node(&mut self, node: NodeId, at: SimTime) {
+        let others = self.view().filter_nodes(&|other| other != node);
+        let env = self.env_mut();
+        env.now = env.now.max(at);
+
+        if let Some(shape) = Shape::create_group_partition(&[vec![node], others]) {
+            env.network.partitions.begin_partition(None, shape, true);
+            env.update_link_fault_flags();
+        }
+    }
+
     /// The target is chosen anew, because another node may lead now.
     pub(super) fn repeat_command(&mut self, CommandTimeout { fault, node, .. }: CommandTimeout) {
         let action = self.env().schedule.faults[fault as usize].action.clone();

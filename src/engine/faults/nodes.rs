@@ -112,6 +112,8 @@ impl<P: Process, C> World<P, C> {
             return;
         }
 
+        self.audit_crash(node);
+
         let lost_messages = if self.core.env.reports_lost_contents {
             self.core.take_volatile_messages(node)
         } else {

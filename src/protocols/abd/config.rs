@@ -24,19 +24,23 @@ settings! {
         /// The sum of `read_quorum` and `write_quorum` must exceed the number of nodes. By default,
         /// a read quorum is a majority. If only `write_quorum` is set, `read_quorum` is the
         /// smallest size at which the quorums always intersect.
+        #[draw(values = [1, 2, 3, 4], chance = 0.1)]
         pub read_quorum: u32 = min_read_quorum_size(settings, nodes), NODES;
         /// Number of nodes that must store a value before a read or write of the value completes. A
         /// write quorum must contain more than half of the nodes. By default, a write quorum is a
         /// majority. If `read_quorum` is smaller than a majority, the default write quorum is large
         /// enough to intersect every read quorum.
+        #[draw(values = [2, 3, 4, 5], chance = 0.1)]
         pub write_quorum: u32 = min_write_quorum_size(settings, nodes), NODES;
         /// If true, a read stores its value on a write quorum before the read returns. If false, a
         /// read returns after one round trip, and the register is regular instead of atomic. In a
         /// regular register, a read during a write can return an older value than the previous
         /// read.
+        #[draw(values = [false], chance = 0.15)]
         pub write_back: bool = true;
         /// Time after which a coordinator resends its request to the nodes that have not responded.
         /// This time doubles with each retry, up to sixteen times `resend_after`.
+        #[draw(values = ["10ms", "200ms"], chance = 0.5)]
         pub resend_after: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// The enabled planted bugs.
         pub bugs: AbdBugs => AbdBugs::from_names(bugs);
@@ -143,7 +147,10 @@ impl AbdConfig {
 }
 
 #[doc(hidden)]
-pub const VARIATIONS: &[Variation] = PROTOCOL.spec.varies;
+pub const VARIATIONS: &[Variation] = {
+    let all = PROTOCOL.spec.varies;
+    all.split_at(all.len() - AbdConfig::DRAWS.len()).0
+};
 
 planted_bugs! {
     AbdBugs {

@@ -119,82 +119,116 @@ settings! {
         pub(super) nodes: u32 => nodes;
         /// Number of nodes that run at the start, and that form the first roster in SC. The nodes
         /// with higher ids wait for the admin command `start`. By default, all nodes run.
+        #[draw(values = [2, 3], chance = 0.1)]
         pub(super) members: u32 = nodes, KeyKind::count(1..=128, "nodes");
         /// With "sc" (strong consistency), at most one side of a split serves a partition. With
         /// "ap", every side serves all partitions, and a merge discards conflicting writes. The
         /// value must be the same on all nodes.
+        #[draw(values = ["ap"], chance = 0.1)]
         pub(super) mode: Mode = "sc";
         /// Number of replicas of each partition, including the master. The default is 2, or 1 with
         /// a single member.
+        #[draw(values = [1, 3, 3], chance = 0.5)]
         pub(super) replication_factor: u32 = members.min(2), KeyKind::count(1..=128, "replicas");
         /// Number of racks. Node i is in rack i modulo `racks`. The replicas of a partition are in
         /// different racks if possible. The value must be the same on all nodes.
+        #[draw(values = [2, 3], chance = 0.5)]
         pub(super) racks: u32 = 1, KeyKind::count(1..=128, "racks");
         /// If true, each place of `[topology]` is a rack, and `racks` must not be set. The value
         /// must be the same on all nodes.
+        #[draw(never = "it is another way to set `racks`")]
         pub(super) racks_from_topology: bool = false;
         /// If true, the nodes balance and migrate all 4,096 partitions. If false, they skip the
         /// partitions that contain no key of the clients, which makes runs faster and migrations
         /// shorter. The value must be the same on all nodes.
+        #[draw(never = "partitions without keys only make a run slower")]
         pub(super) all_partitions: bool = false;
         /// Interval between the heartbeats of a node. All other timeouts of a node are rounded up
         /// to half of this interval.
+        #[draw(values = ["20ms", "50ms"], chance = 0.5, unless = ["slow-network"])]
         pub(super) heartbeat_interval: SimDuration = "150ms", INTERVAL;
         /// Number of missed heartbeats after which a node counts as failed.
+        #[draw(values = [5], needs = { heartbeat_interval = "150ms" })]
         pub(super) heartbeat_timeout: u64 = 10, KeyKind::count(3..=1_000, "heartbeats");
         /// In SC, a node rejects writes while the clocks of its cluster differ by more than this
         /// limit. The default is the server's limit for the default heartbeats. The server derives
         /// a larger limit from slower heartbeats, but the formula is not public.
+        #[draw(never = "the server derives it from its heartbeats")]
         pub(super) max_clock_skew: SimDuration = "20s", KeyKind::TIMEOUT;
         /// Time after which a master gives up a transaction. A write is then in doubt.
+        #[draw(values = ["300ms"])]
         pub(super) transaction_timeout: SimDuration = "1s", KeyKind::TIMEOUT;
+        /// Maximum number of commands that wait for a running command of their key, as
+        /// `transaction-pending-limit`. The master rejects further commands. The default is 20.
+        #[draw(values = [1, 2])]
+        pub(super) pending_limit: usize = const { 20 }, KeyKind::count(1..=1_000_000, "commands");
+        /// A node compacts its journal after this many appends, plus one for each record. The
+        /// default is 1,024.
+        #[draw(values = [1, 20], chance = 0.6)]
+        pub(super) compaction_appends: usize = const { 1_024 }, KeyKind::count(1..=1_000_000_000, "appends");
         /// If true, a node syncs each record before it acknowledges the record. If false, a crash
         /// loses the records since the last flush, and SC does not trust the restarted node. The
         /// server's default is false.
+        #[draw(values = [false], chance = 0.17)]
         pub(super) commit_to_device: bool = true;
         /// Interval at which a node writes its records to the disk, if `commit_to_device` is false.
+        #[draw(values = ["50ms"], chance = 0.5)]
         pub(super) flush_interval: SimDuration = "1s", KeyKind::TIMEOUT;
         /// In AP, selects the version of a record that survives a merge: the one with the higher
         /// "generation", or the one with the later "last-update-time". The value must be the same
         /// on all nodes.
+        #[draw(values = ["last-update-time"], chance = 0.5)]
         pub(super) conflict_resolution: ConflictResolution = "generation";
         /// In AP, the master responds to a write after "all" replicas have stored it, or after only
         /// the "master" has. The value must be the same on all nodes.
+        #[draw(values = ["master"], chance = 0.5)]
         pub(super) commit_level: CommitLevel = "all";
         /// In AP, a read uses the master's record ("one"), or first asks "all" duplicates. The
         /// value must be the same on all nodes.
+        #[draw(values = ["all"], chance = 0.5)]
         pub(super) read_mode_ap: ReadModeAp = "one";
         /// In SC, "linearize" makes the replicas confirm the master's regime for each read. With
         /// "session", a replaced master can return stale values. The value must be the same on all
         /// nodes.
+        #[draw(values = ["session"], chance = 0.15)]
         pub(super) read_mode_sc: ReadModeSc = "linearize";
         /// Maximum number of partitions that a node sends at the same time.
+        #[draw(values = [4], chance = 0.5)]
         pub(super) migrate_threads: usize = 1, KeyKind::count(1..=100, "migrations");
         /// Maximum number of partitions that a node receives at the same time.
+        #[draw(values = [1], chance = 0.5)]
         pub(super) migrate_max_incoming: usize = 4, KeyKind::count(1..=256, "migrations");
         /// Time from a rebalance to the first migration to a node that only substitutes for a
         /// missing replica. In AP, the delay applies to every node without data of the partition.
+        #[draw(values = ["500ms"], chance = 0.5)]
         pub(super) migrate_fill_delay: SimDuration = "0s", DELAY;
         /// Pause of a migration after each record that it sends. As on Linux, a pause other than 0
         /// lasts 50 µs longer, so a thread sends fewer than 20,000 records a second.
+        #[draw(values = ["0s"])]
         pub(super) migrate_sleep: SimDuration = "1us", SLEEP;
         /// Rate at which one migration reads and sends records between the pauses of
         /// `migrate_sleep`. The rate describes the hardware, and is no setting of the server.
+        #[draw(values = [20000000])]
         pub(super) migrate_rate: u64 = 50_000_000, KeyKind::count(1_000..=1_000_000_000_000, "bytes per second");
         /// Size of a record in a migration. The value must be the same on all nodes.
+        #[draw(values = [100])]
         pub(super) record_size: u64 = 1_000, KeyKind::count(1..=8_388_608, "bytes");
         /// Number of further records in each partition, which clients never use. These records only
         /// make migrations longer. The value must be the same on all nodes.
+        #[draw(values = [1000, 20000], chance = 0.5)]
         pub(super) cold_records: u64 = 0, KeyKind::count(0..=1_000_000_000, "records");
         /// Interval at which a client asks every node for changes of the partition map. The value
         /// must be the same on all nodes.
+        #[draw(values = ["100ms"], chance = 0.5)]
         pub(super) tend_interval: SimDuration = "1s", INTERVAL;
         /// Time after which a client gives up one attempt. A write is then in doubt, and a read has
         /// `max_retries` further attempts. `clients.timeout` limits all attempts together. The
         /// value must be the same on all nodes.
+        #[draw(values = ["300ms"])]
         pub(super) socket_timeout: SimDuration = "30s", KeyKind::TIMEOUT;
         /// Number of further attempts of a read after a `socket_timeout`, or after a refused or
         /// reset connection. The value must be the same on all nodes.
+        #[draw(values = [0, 5], chance = 0.5)]
         pub(super) max_retries: u32 = 2, KeyKind::count(0..=100, "retries");
         /// In AP, each further attempt of a read goes to the next replica ("sequence"), or again to
         /// the "master". The value must be the same on all nodes.
@@ -202,17 +236,21 @@ settings! {
         /// Clients replace about one of so many writes with a durable delete. With 0, clients
         /// delete nothing. The history shows a delete as the write of a negative value. The value
         /// must be the same on all nodes.
+        #[draw(values = [4], chance = 0.5)]
         pub(super) delete_one_in: u64 = 0, KeyKind::count(0..=1_000_000, "writes");
         /// Time at which the first client restores the backup, or later if the backup is still
         /// running. By default, there is no restore. The value must be the same on all nodes.
+        #[draw(values = ["2s"], needs = { mode = "ap" })]
         pub(super) restore_at: Option<SimDuration> = None, DELAY;
         /// Time at which the first client starts a backup. By default, the backup starts at half of
         /// `restore_at`, and there is no backup without a restore. The value must be the same on
         /// all nodes.
+        #[draw(values = ["500ms"], chance = 0.1)]
         pub(super) backup_at: Option<SimDuration> = restore_at.map(|at| SimDuration::from_ns(at.as_ns() / 2)), DELAY;
         /// A restore overwrites records with a lower "generation" than in the backup, all records
         /// ("no-generation"), or no existing record ("unique"). The value must be the same on all
         /// nodes.
+        #[draw(values = ["no-generation", "unique"], chance = 0.6, needs = { restore_at = "2s" })]
         pub(super) restore_policy: RestorePolicy = "generation";
         /// The enabled planted bugs.
         pub(super) bugs: AerospikeBugs => AerospikeBugs::from_names(bugs);
@@ -358,6 +396,9 @@ impl Config {
     }
 }
 
+pub(super) const DRAWS: &[Variation] = Config::DRAWS;
+
+/// The frozen draws of versions 1 and 2 of the search.
 pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new(
         "replication_factor",

@@ -15,9 +15,6 @@ use super::versions::{VersionRuns, Versions};
 use crate::base::JournalId;
 use crate::process::{Boot, BootKind, OnCorruption, Payload};
 
-/// The journal is compacted after so many appends, plus one for each record.
-const MIN_COMPACTION_APPENDS: usize = 1_024;
-
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) enum DiskRecord {
     Record {
@@ -398,7 +395,7 @@ impl Storage {
         }
 
         self.unflushed.clear();
-        self.appends_until_compaction = MIN_COMPACTION_APPENDS + all.len();
+        self.appends_until_compaction = self.config.compaction_appends + all.len();
         ctx.compact(all);
     }
 }

@@ -27,9 +27,6 @@ use super::survivors::identify_version;
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::workload::Answer;
 
-/// `transaction-pending-limit` of a namespace.
-const MAX_QUEUED: usize = 20;
-
 /// One phase of a command at the working master. The next phase is a new `Transaction`.
 pub(super) struct Transaction {
     /// The command. It gets exactly one response, when the transaction ends or is aborted.
@@ -47,7 +44,7 @@ pub(super) struct Transaction {
     /// The nodes that have not responded in this phase. The set never contains the master, and is
     /// not empty while the transaction is in `Aerospike::transactions`.
     waiting_for: NodeSet,
-    /// Later commands for the same key, at most `MAX_QUEUED`. None of them has had an effect.
+    /// Later commands for the same key, at most `pending_limit`. None of them has had an effect.
     queue: VecDeque<ClientCommand>,
 }
 
@@ -95,7 +92,7 @@ impl Aerospike {
         }
 
         match self.transactions.get_mut(&key) {
-            Some(running) if running.queue.len() >= MAX_QUEUED => {
+            Some(running) if running.queue.len() >= self.config.pending_limit => {
                 reject(request, Rejection::KeyBusy, ctx);
             }
             Some(running) => running.queue.push_back(request),

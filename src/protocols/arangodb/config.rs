@@ -25,6 +25,7 @@ pub(super) const SECTION: Section = Section {
 };
 
 const SERVERS: KeyKind = KeyKind::count(1..=63, "servers");
+const CHANGES: KeyKind = KeyKind::count(1..=1_000_000_000, "changes");
 const TIMER: KeyKind = KeyKind::Duration {
     min: SimDuration::from_ms(1),
     max: SimDuration::from_secs(3_600),
@@ -42,68 +43,110 @@ settings! {
         pub(super) coordinators: u32 = 2, KeyKind::NodesOfRole;
         /// Number of agents, which must be odd. The agents store the configuration and supervise
         /// the DB servers.
+        #[draw(values = [1])]
         pub(super) agents: u32 = 3, KeyKind::NodesOfRole;
         /// Number of DB servers, which store the shards.
         pub(super) dbservers: u32 = 3, KeyKind::NodesOfRole;
         /// Number of asynchronous secondaries: 0, or at least one for each DB server. Secondaries
         /// replace the synchronous followers. The scheduler gives each DB server a secondary on
         /// another host, and keeps the other secondaries as spares.
+        #[draw(never = "their failovers lose writes, so they need a scenario with its own checks")]
         pub(super) secondaries: u32 = 0, KeyKind::NodesOfOptionalRole;
         /// Number of schedulers, 0 or 1. A scheduler starts, restarts and upgrades the other nodes,
         /// and fails over to secondaries. Without a scheduler, nodes start by themselves.
         pub(super) schedulers: u32 = 0, KeyKind::NodesOfOptionalRole;
         /// Number of DB servers that store shards at the start. The other DB servers are spares for
         /// the command `scale-dbservers`. By default, there are no spares.
+        #[draw(values = [2], chance = 0.15)]
         pub(super) active_dbservers: u32 = dbservers, SERVERS;
         /// Number of coordinators that serve clients at the start. The other coordinators are
         /// spares, and refuse requests. By default, there are no spares.
+        #[draw(values = [1], chance = 0.15)]
         pub(super) active_coordinators: u32 = coordinators, SERVERS;
         /// Number of shards of the collection. The shard of a key is the key modulo `shards`.
+        #[draw(values = [1, 2, 6], chance = 0.5)]
         pub(super) shards: u32 = 3, KeyKind::count(1..=64, "shards");
         /// Number of replicas of each shard, including the leader. The default is 2, or 1 in a
         /// cluster with secondaries or with one DB server.
+        #[draw(values = [1, 3, 3], chance = 0.5)]
         pub(super) replication_factor: u32 = if secondaries > 0 { 1 } else { active_dbservers.min(2) }, SERVERS;
         /// Minimum number of in-sync replicas, including the leader. With fewer in-sync replicas, a
         /// shard refuses writes. Random faults damage fewer disks than `write_concern`.
+        #[draw(values = [2, 2, 3], chance = 0.5)]
         pub(super) write_concern: u32 = 1, SERVERS;
         /// The collection's `waitForSync`. If true, a replica syncs each write before it responds.
         /// If false, it responds from the page cache, and a crash of the node loses the writes since
         /// its last sync. No consistency level is then checked by default. The default is true, but
         /// ArangoDB's default is false.
+        #[draw(values = [false], chance = 0.15)]
         pub(super) wait_for_sync: bool = const { true };
         /// Interval at which a DB server syncs the writes in its page cache, if `wait_for_sync` is
         /// false. The default is 100 ms, as for ArangoDB's `rocksdb.sync-interval`.
+        #[draw(values = ["10ms", "500ms"], chance = 0.5)]
         pub(super) sync_interval: SimDuration = const { SimDuration::from_ms(100) }, TIMER;
         /// Time that a coordinator takes to handle an event, such as a request or the response of a
         /// DB server. The default is `node.service_time`.
+        #[draw(values = ["100us"], chance = 0.1)]
         pub(super) coordinator_service_time: Option<SimDuration> = None, TIME_OR_ZERO;
         /// Time that a DB server or a secondary takes to handle an event, such as a request or a
         /// replicated write. The default is `node.service_time`.
+        #[draw(values = ["100us"], chance = 0.1)]
         pub(super) dbserver_service_time: Option<SimDuration> = None, TIME_OR_ZERO;
         /// If true, a shard leader answers a read only after its in-sync followers have confirmed
         /// its leadership. Documents are then linearizable. ArangoDB has no such setting: a deposed
         /// leader can serve stale reads.
+        #[draw(values = [true], chance = 0.5)]
         pub(super) fence_reads: bool = false;
         /// If true, the Agency appoints the next leader of a moving shard as soon as the old leader
         /// has resigned, and coordinators retry at once after a failover. ArangoDB has no such
         /// setting: a moving shard waits for the next round of the supervision.
+        #[draw(values = [true], chance = 0.5)]
         pub(super) prompt_handover: bool = false;
         /// Number of log entries between two snapshots of an agent.
+        #[draw(values = [1, 2, 3], extreme = true, chance = 0.6)]
+        #[draw(values = [5, 20], chance = 0.6)]
         pub(super) compaction_step: u64 = 1000, KeyKind::count(1..=1_000_000_000, "entries");
         /// Number of old log entries that an agent keeps after a snapshot. An agent that lags
         /// further receives the snapshot.
+        #[draw(values = [0, 1, 10], chance = 0.6)]
         pub(super) compaction_keep: u64 = 50000, KeyKind::count(0..=1_000_000_000, "entries");
+        /// Number of changes after which a DB server replaces its journal with a checkpoint. The
+        /// default is 1,000.
+        #[draw(values = [1, 3, 20], chance = 0.6)]
+        pub(super) checkpoint_after: u64 = const { 1_000 }, CHANGES;
+        /// Maximum number of unacknowledged changes for a follower, and of changes in one response
+        /// to a secondary. The default is 64. The value must be the same on all nodes.
+        #[draw(values = [1, 2, 4], extreme = true, unless = ["slow-round-trips"])]
+        pub(super) max_changes: usize = const { 64 }, CHANGES;
+        /// Number of changes that a primary keeps for its secondary. A secondary that lags further
+        /// needs a full copy. The default is 10,000.
+        #[draw(values = [1, 10], needs = { checkpoint_after = [1, 3, 20] })]
+        pub(super) log_keep: usize = const { 10_000 }, CHANGES;
         /// If true, the command `restore` overwrites the collection with the last dump. The
         /// consistency checks then report the discarded writes. Random faults can also send the
         /// command.
+        #[draw(values = [true], lossy = true)]
         pub(super) allow_restore: bool = false;
         /// Defaults of all timers. With `3.12`, they are those of ArangoDB 3.12.4, except
         /// `poll_interval`, `task_timeout` and `isolation_limit`, which that version lacks. With
         /// `classic`, a leader drops a follower after 3 s, and the Agency replaces a leader after
         /// 15 s. With `fast`, a failover takes less than a second.
+        #[draw(values = ["fast"], extreme = true, chance = 1)]
+        #[draw(values = ["classic"], never = "a run would end before the first failover")]
         pub(super) timers: Timers = "3.12";
         /// Time without a heartbeat after which a DB server is FAILED, and its shards get other
         /// leaders. The default is 10 s (`3.12`), 15 s (`classic`) or 600 ms (`fast`).
+        #[draw(
+            values = ["400ms"],
+            with = {
+                ok_threshold = "200ms",
+                heartbeat_interval = "50ms",
+                supervision_interval = "50ms",
+                first_grace = "500ms",
+            },
+            chance = 0.15,
+            needs = { timers = "fast" },
+        )]
         pub(super) grace: SimDuration = timers.select_ms([10_000, 15_000, 600]), TIMER;
         /// Time without a heartbeat after which a DB server is BAD, and cannot become a leader. The
         /// default is 5 s or 300 ms (`fast`), but at most `grace`.
@@ -120,8 +163,14 @@ settings! {
         /// Time after which a shard leader drops a follower that does not respond. The leader also
         /// drops a FAILED follower. The default is 15 min (`3.12`), 3 s (`classic`) or 500 ms
         /// (`fast`).
+        #[draw(values = ["300ms", "60s"], chance = 0.5)]
         pub(super) follower_timeout: SimDuration = timers.select_ms([900_000, 3_000, 500]), TIMER;
         /// Minimum election timeout of the agents. The default is 1 s or 200 ms (`fast`).
+        #[draw(
+            values = ["300ms"],
+            with = { election_timeout_max = "500ms" },
+            needs = { timers = "fast" },
+        )]
         pub(super) election_timeout_min: SimDuration = timers.select_ms([1_000, 1_000, 200]), TIMER;
         /// Maximum election timeout of the agents. The default is five times
         /// `election_timeout_min`, or twice with `fast`.
@@ -130,18 +179,22 @@ settings! {
         /// Time without a response from the Agency after which a coordinator shuts down, or 0 for
         /// never. A scheduler launches the coordinator again. The default is 30 min, as for
         /// `cluster.no-heartbeat-delay-before-shutdown` since ArangoDB 3.12.4, or 0 (`classic`).
+        #[draw(values = ["1s"], needs = { schedulers = 1, timers = "fast" })]
         pub(super) coordinator_shutdown_after: SimDuration =
             timers.select_ms([1_800_000, 0, 1_800_000]), TIME_OR_ZERO;
         /// Interval at which a secondary polls its primary. ArangoDB 3.12 has no secondaries, so the
         /// default is an assumption: 1 s or 100 ms (`fast`).
+        #[draw(values = ["50ms"], needs = { timers = "fast" })]
         pub(super) poll_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
         /// Time without a status report after which the scheduler replaces a primary, a secondary
         /// or a coordinator. This timer belongs to ArangoDB's Mesos framework, not to a version of
         /// the server. The default is 60 s or 1 s (`fast`).
+        #[draw(values = ["700ms"], needs = { timers = "fast" })]
         pub(super) task_timeout: SimDuration = timers.select_ms([60_000, 60_000, 1_000]), TIMER;
         /// Time without a response from the Agency after which a primary that has a secondary
         /// refuses writes. The default is 120 s or 2 s (`fast`). The 120 s are those of active
         /// failover in ArangoDB 3.11, which 3.12 has removed.
+        #[draw(values = ["500ms"], needs = { timers = "fast" })]
         pub(super) isolation_limit: SimDuration = timers.select_ms([120_000, 120_000, 2_000]), TIMER;
         /// The enabled planted bugs.
         pub(super) bugs: ArangoDbBugs => ArangoDbBugs::from_names(bugs);
@@ -437,6 +490,9 @@ impl Config {
 
 pub(super) const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default().names();
 
+pub(super) const DRAWS: &[Variation] = Config::DRAWS;
+
+/// The frozen draws of versions 1 and 2 of the search.
 pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("shards", &[Count(1), Count(2), Count(6)]),
     Variation::new("replication_factor", &[Count(1), Count(3), Count(3)]),

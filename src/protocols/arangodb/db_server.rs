@@ -174,7 +174,7 @@ impl DbServer {
                 let Some(applier) = &mut self.applier else {
                     return;
                 };
-                if applier.on_response(message, &mut self.storage, ctx) {
+                if applier.on_response(&self.cache.config, message, &mut self.storage, ctx) {
                     self.poll_primary(ctx);
                 }
             }

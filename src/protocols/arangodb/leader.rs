@@ -22,9 +22,6 @@ use crate::process::RequestId;
 use crate::replication::Pacer;
 use crate::workload::{Answer, Operation};
 
-/// Maximum number of unacknowledged entries for each follower.
-const WINDOW: u64 = 64;
-
 /// Behind a longer queue, a message that repeats entries costs more time than it saves.
 const MAX_QUEUE_OF_REPEATS: SimDuration = SimDuration::from_ms(1);
 /// The documents that the leader has at its takeover count as the first tick.
@@ -97,7 +94,7 @@ struct Follower {
     acknowledged: u64,
     /// The highest tick that the leader has sent, in the copy or in an entry.
     ///
-    /// Invariant: `sent <= last_tick` and `sent <= acknowledged + WINDOW`.
+    /// Invariant: `sent <= last_tick` and `sent <= acknowledged + max_changes`.
     sent: u64,
     /// Time for which the follower has owed a response without making progress, in steps of
     /// `resend_interval`. The leader drops the follower when this reaches `follower_timeout`.
@@ -595,10 +592,11 @@ impl Leadership {
     /// messages.
     fn replicate(&mut self, is_resend: bool, ctx: &mut Ctx) {
         let interval = self.config().resend_interval();
+        let window = self.config().max_changes as u64;
         let tick_before_log = self.last_tick - self.log.len() as u64;
         for (server, follower) in &mut self.followers {
             let after = follower.acknowledged;
-            let end = self.last_tick.min(after + WINDOW);
+            let end = self.last_tick.min(after + window);
             let is_overdue = is_resend && !follower.waited.is_zero();
             let is_due = end > follower.sent || is_overdue;
             if !is_due || follower.is_dropped() {

@@ -44,7 +44,7 @@ const MOVES: &[&str] = &["move-shard", "clean-out", "scale-dbservers"];
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("arangodb", DOC, run_cluster)
     .with_section(config::SECTION)
-    .with_variations(config::VARIATIONS)
+    .with_variations(concat_slices![config::VARIATIONS, config::DRAWS])
     .with_bugs(config::BUGS)
     .with_tolerated_faults(config::TOLERATED_FAULTS)
     .with_validation(validate)

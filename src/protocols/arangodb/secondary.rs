@@ -8,9 +8,6 @@ use super::monitor::Event;
 use super::storage::{LogPosition, Storage};
 use super::task::Ctx;
 
-/// Maximum number of changes in one response.
-const CHUNK: usize = 64;
-
 /// The state of a secondary. A change of the primary replaces the whole value.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Applier {
@@ -47,6 +44,7 @@ impl Applier {
     /// Returns true if the primary may have more changes.
     pub(super) fn on_response(
         &mut self,
+        config: &Config,
         message: Message,
         storage: &mut Storage,
         ctx: &mut Ctx,
@@ -64,7 +62,7 @@ impl Applier {
                 for (shard, change) in &changes {
                     storage.apply(*shard, change, ctx);
                 }
-                (end, changes.len() == CHUNK)
+                (end, changes.len() == config.max_changes)
             }
             Message::ServerCopy { poll, end, shards } if self.poll == Some(poll) => {
                 assert!(
@@ -108,7 +106,7 @@ pub(super) fn answer_poll(
     if let Some(after) = after
         && let Some(log) = storage.read_log(after)
     {
-        let changes: Vec<_> = log.take(CHUNK).cloned().collect();
+        let changes: Vec<_> = log.take(config.max_changes).cloned().collect();
         let end_of_chunk = LogPosition {
             index: after.index + changes.len() as u64,
             ..after

@@ -20,10 +20,6 @@ use crate::workload::Answer;
 
 /// A synchronisation compares this many hashes, like one level of ArangoDB's Merkle tree.
 pub(super) const BUCKETS: usize = 64;
-/// A checkpoint replaces the journal after this many changes.
-const RECORDS_PER_CHECKPOINT: u64 = 1_000;
-/// A secondary that lags further needs a full copy.
-const MAX_LOG_LENGTH: usize = 10_000;
 
 pub(super) type Documents = BTreeMap<u32, Document>;
 
@@ -123,10 +119,13 @@ pub(super) struct Storage {
     /// The latest changes up to `log_end`, for a secondary to poll. It is `None` in a cluster
     /// without secondaries.
     ///
-    /// Invariant: the length is the minimum of `log_end.index` and `MAX_LOG_LENGTH`.
+    /// Invariant: the length is the minimum of `log_end.index` and `log_keep`.
     log: Option<VecDeque<(ShardId, Arc<Change>)>>,
     /// The position that corresponds to the content of `shards`. Meaningless without a `log`.
     log_end: LogPosition,
+    /// The keys of the same names.
+    checkpoint_after: u64,
+    log_keep: usize,
 }
 
 impl Change {
@@ -227,6 +226,8 @@ impl Storage {
 
         let mut storage = Storage {
             shards: vec![None; config.shards as usize],
+            checkpoint_after: config.checkpoint_after,
+            log_keep: config.log_keep,
             last_record: 0,
             last_checkpoint: 0,
             page_cache: (!config.wait_for_sync).then(Vec::new),
@@ -321,13 +322,13 @@ impl Storage {
 
         if let Some(log) = &mut self.log {
             log.push_back((shard, change.clone()));
-            if log.len() > MAX_LOG_LENGTH {
+            if log.len() > self.log_keep {
                 log.pop_front();
             }
 
             self.log_end.index += 1;
             debug_assert!(
-                log.len() as u64 == self.log_end.index.min(MAX_LOG_LENGTH as u64),
+                log.len() as u64 == self.log_end.index.min(self.log_keep as u64),
                 "the log has the latest changes since its beginning"
             );
         }
@@ -351,7 +352,7 @@ impl Storage {
     }
 
     fn shorten_journal(&mut self, ctx: &mut Ctx) {
-        if self.last_record - self.last_checkpoint >= RECORDS_PER_CHECKPOINT {
+        if self.last_record - self.last_checkpoint >= self.checkpoint_after {
             self.write_checkpoint(ctx);
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, With, WithFaults, Word};
+use crate::base::keys::declare::draws;
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, choices, keys, settings,
 };
@@ -19,10 +20,7 @@ use crate::replication::{NodeSet, PaxosPhase, QuorumSystem};
 pub const SECTION: Section = Section {
     name: "multi-paxos",
     doc: "Settings of Multi-Paxos.",
-    keys: concat_slices![
-        MultiPaxosConfig::KEYS,
-        &[first_leader::KEY, Key::moments(MOMENTS)]
-    ],
+    keys: concat_slices![MultiPaxosConfig::KEYS, ADDED_KEYS, &[Key::moments(MOMENTS)]],
 };
 
 const MOMENTS: &[Moment] = &[
@@ -50,10 +48,18 @@ settings! {
         pub nodes: u32 => nodes;
         /// Number of initial members, which are the first nodes of the cluster. The other nodes are
         /// spares until an admin command adds them. By default, all nodes are members.
+        #[draw(values = [3, 3, 4], chance = 0.15, favours = ["partition", "admin", "crash"])]
+        #[draw(values = [1, 2], chance = 0.05)]
         pub members: u32 = nodes, MEMBERS;
         /// Groups of members that form a quorum.
         pub quorums: QuorumSystem => QuorumSystem::from_settings(settings, members), QUORUM_SETTINGS;
         /// Minimum time without a leader before a node tries to become the leader.
+        #[draw(values = ["150ms"], with = { election_timeout_max = "170ms" }, chance = 0.2)]
+        #[draw(
+            values = ["200ms"],
+            with = { election_timeout_max = "600ms", heartbeat_interval = "80ms" },
+            chance = 0.2,
+        )]
         pub election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
         /// Maximum time without a leader before a node tries to become the leader. Each election
         /// timeout is a random time between `election_timeout_min` and `election_timeout_max`. Each
@@ -63,15 +69,20 @@ settings! {
         /// Interval at which a leader sends heartbeats.
         pub heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Maximum number of commands that a leader proposes in one message.
+        #[draw(values = [1, 2, 4], chance = 0.5)]
         pub max_commands: usize = 64, KeyKind::count(1..=1_000_000, "commands");
         /// Maximum number of proposal messages that a quorum has not accepted yet. If the limit is
         /// reached, new commands wait, and the leader later sends up to `max_commands` commands in
         /// one message. By default, there is no limit, and the leader sends each command
         /// immediately in its own message.
+        #[draw(values = [1, 2], extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [4, 16])]
         pub max_in_flight_messages: Option<u32> = None, KeyKind::count(1..=1_000_000, "messages");
         /// Number of slots after which a chosen membership change takes effect. A leader proposes
         /// commands for at most `alpha` slots after the last chosen slot. If `alpha` exceeds
         /// 10,000, the members cannot change.
+        #[draw(values = [1, 2, 3], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [4, 16], chance = 0.6)]
         pub alpha: u64 = 256, KeyKind::count(1..=1_000_000, "slots");
         /// How nodes answer reads. With `confirm`, the leader answers a read after a quorum has
         /// confirmed that no other node leads. With `slot`, a read occupies a slot of the log, like
@@ -81,25 +92,80 @@ settings! {
         /// most `drift_bound` and are never stepped or stopped. With `stale`, any node answers from
         /// its own state, which may be outdated. With `stale`, the default of `[check] levels` is
         /// `linearizable-writes`.
+        #[draw(
+            values = ["lease"],
+            chance = 0.4,
+            unless = ["step_clock", "stop_clock"],
+            favours = ["partition", "crash", "drift_clock", "admin"],
+        )]
+        #[draw(values = ["slot", "slot", "stale"])]
         pub reads: ReadMode = "confirm";
         /// Maximum clock drift that leases tolerate.
+        #[draw(
+            values = [500000],
+            chance = 0.1,
+            required_by = ["drift_clock"],
+            needs = { reads = "lease" },
+        )]
         pub drift_bound_ppm as drift_bound: u32 = 10000, KeyKind::count(0..=500_000, "parts per million");
         /// Number of slots between two snapshots of a node. After each snapshot, the node truncates
         /// its log.
+        #[draw(
+            values = [1, 1, 2, 3],
+            extreme = true,
+            chance = 0.6,
+            with = { snapshot_keep = 0 },
+            favours = ["clog", "crash", "partition"],
+            moments = ["compacted", "snapshot-installed", "snapshot-part"],
+        )]
+        #[draw(values = [2, 5, 10, 20, 100], chance = 0.7)]
         pub snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "slots");
         /// Number of old slots that a node keeps in its log after each snapshot, for lagging
         /// replicas.
+        #[draw(values = [0, 1, 3, 10], chance = 0.7)]
         pub snapshot_keep: u64 = 1000, KeyKind::count(0..=1_000_000_000, "slots");
         /// Maximum number of snapshot bytes in one message.
+        #[draw(values = [64, 100], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [2000])]
         pub snapshot_chunk: u32 = 65536, KeyKind::count(1..=1_000_000_000, "bytes");
         /// Maximum number of open client sessions. If the limit is reached, a new session replaces
         /// the least recently used session.
+        #[draw(values = [8], extreme = true)]
+        #[draw(values = [20])]
         pub max_sessions: u32 = 4096, KeyKind::count(1..=1_000_000, "sessions");
         /// The enabled planted bugs.
         pub bugs: MultiPaxosBugs => MultiPaxosBugs::from_names(bugs);
     }
     pub fn from_settings(settings: &Settings, nodes: u32, bugs: &[String]) -> Self;
 }
+
+settings! {
+    /// [`MultiPaxosConfig`] cannot grow, so it lacks these keys.
+    #[derive(Clone, Copy, Debug)]
+    pub(super) struct Limits {
+        /// Maximum number of chosen commands in the response to a fetch. The default is 256.
+        #[draw(values = [1, 2, 5], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        pub(super) max_fetched: usize = const { 256 }, KeyKind::count(1..=1_000_000, "commands");
+        /// Number of heartbeat rounds whose start a leader remembers. A response to an older round
+        /// does not extend its lease. The default is 64.
+        #[draw(values = [1, 2, 4], needs = { reads = "lease" })]
+        pub(super) max_lease_rounds: usize = const { 64 }, KeyKind::count(1..=1_000_000, "rounds");
+        /// Number of heartbeats after which an idle leader completes the membership change of its
+        /// predecessor with no-ops. Until then, commands may fill these slots. The default is 40.
+        #[draw(values = [1, 4], chance = 0.5)]
+        pub(super) heartbeats_before_noops: u64 = const { 40 }, KeyKind::count(1..=1_000_000, "heartbeats");
+    }
+    pub(super) fn from_settings(settings: &Settings) -> Self;
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self::from_settings(&Settings::default())
+    }
+}
+
+/// The keys that a node receives after its start.
+pub(super) const ADDED_KEYS: &[Key] = concat_slices![Limits::KEYS, &[first_leader::KEY]];
 
 const QUORUM_SETTINGS: &[Key] = keys! {
     /// Number of members that must promise a ballot before a node becomes the leader (Flexible
@@ -214,6 +280,18 @@ impl MultiPaxosConfig {
     }
 }
 
+pub(super) const DRAWS: &[Variation] =
+    concat_slices![MultiPaxosConfig::DRAWS, Limits::DRAWS, DRAWS_OF_OTHER_KEYS];
+
+const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
+    "phase1_quorum": (values = [1, 2, 3, 4], chance = 0.05);
+    "phase2_quorum": (values = [1, 2, 2, 3], chance = 0.05);
+    "grid_rows": (values = [2, 3], chance = 0.08);
+    "first_leader": (values = [0, 1], chance = 0.1);
+};
+
+/// The frozen draws of versions 1 and 2 of the search. Version 3 keeps that for large data.
+///
 /// Lease reads rely on clocks, so a swarm does not combine them with stepped or stopped clocks.
 pub const VARIATIONS: &[Variation] = &[
     Variation::new(

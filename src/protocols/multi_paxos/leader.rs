@@ -9,8 +9,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::{
-    Bug, Command, DiskRecord, MAX_FETCHED, Message, MessageOf, MultiPaxos, Proposal, Role, Slot,
-    Timer,
+    Bug, Command, DiskRecord, Message, MessageOf, MultiPaxos, Proposal, Role, Slot, Timer,
 };
 use crate::base::{NodeId, Ticket};
 use crate::monitor::{self, SlotEvent};
@@ -18,9 +17,6 @@ use crate::process::Context;
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
 use crate::replication::{Ballot, CommandBatch, LogResponse, NodeSet, PaxosPhase, StateMachine};
-
-/// Until then, the commands of clients may fill the slots of an inherited membership change.
-const HEARTBEATS_BEFORE_NOOPS: u64 = 40;
 
 #[derive(Clone, Debug)]
 pub(super) struct CandidateState<C> {
@@ -58,12 +54,12 @@ pub(super) struct LeaderState<C> {
     pub(super) proposals: VecDeque<PendingProposal<C>>,
     /// The commands that wait for a slot, oldest first, with their requesters. It has at most one
     /// request for each concurrent operation of a client.
-    backlog: VecDeque<(Command<C>, Option<RequestOrigin>)>,
+    pub(super) backlog: VecDeque<(Command<C>, Option<RequestOrigin>)>,
     /// The last slot of each batch of proposals, in ascending order. Applied batches are removed
     /// before each check of `max_in_flight_messages`. Without that limit, the list is empty.
     in_flight: VecDeque<Slot>,
     /// The leader's own writes of proposals that are not durable yet, oldest first.
-    writes: VecDeque<PendingWrite>,
+    pub(super) writes: VecDeque<PendingWrite>,
     /// The reads that wait for a confirmation, and the rounds on which a lease rests.
     pub(super) reads: super::reads::PendingReads,
     /// The number of heartbeat intervals that have begun in this ballot. It measures the age of
@@ -79,7 +75,7 @@ pub(super) struct LeaderState<C> {
 
 /// The leader counts its own acceptance of a batch only after this write is durable.
 #[derive(Clone, Copy, Debug)]
-struct PendingWrite {
+pub(super) struct PendingWrite {
     /// Identifies the write when the disk completes it.
     ticket: Ticket,
     /// The slot of the first command of the batch.
@@ -648,7 +644,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
 
         let is_idle = leader.proposals.is_empty() && leader.backlog.is_empty();
-        if is_idle && leader.heartbeats >= HEARTBEATS_BEFORE_NOOPS {
+        if is_idle && leader.heartbeats >= self.limits.heartbeats_before_noops {
             for _ in self.applied.0..first.0 {
                 leader.backlog.push_back((Command::Noop, None));
             }
@@ -700,7 +696,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         let count = if is_link_busy {
             0
         } else if leader.peers[peer.index()].unanswered == 0 {
-            max.max(MAX_FETCHED)
+            max.max(self.limits.max_fetched)
         } else {
             max
         };

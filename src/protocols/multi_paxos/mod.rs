@@ -26,6 +26,7 @@ mod protocol;
 mod reads;
 #[doc(hidden)]
 pub mod replica;
+mod rules;
 #[cfg(test)]
 mod tests;
 
@@ -48,4 +49,4 @@ pub use replica::{Snapshot, SnapshotMetadata};
 
 use leader::{CandidateState, LeaderState};
 use node::Role;
-use replica::{CatchUpState, MAX_FETCHED};
+use replica::CatchUpState;

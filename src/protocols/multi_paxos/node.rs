@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::config::Limits;
 use super::{
     Bug, CandidateState, CatchUpState, Command, DiskRecord, LeaderState, Membership, Message,
     MessageOf, MultiPaxosAdmin, MultiPaxosConfig, ReadMode, RecordOf, Slot, SlotLog, Snapshot,
@@ -32,6 +33,8 @@ use crate::replication::{
 pub struct MultiPaxos<M: StateMachine = KvMachine> {
     /// The settings, which do not change during an incarnation.
     pub(super) config: MultiPaxosConfig,
+    /// Only a cluster of the protocol `multi-paxos` has other values than the defaults.
+    pub(super) limits: Limits,
     /// The ID of this node, which is also part of each ballot that the node starts.
     pub(super) id: NodeId,
 
@@ -252,6 +255,14 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
 
     fn describe_state(&self, state: &mut StateDescription) {
         state.add_state_machine(self.machine.digest());
+
+        if state.checks_rules() {
+            self.describe_rules(state);
+        }
+    }
+
+    fn announcement(message: &Self::Message) -> Option<(&'static str, u64)> {
+        super::rules::find_announcement::<M>(message)
     }
 
     fn takes_part(&self) -> bool {
@@ -307,6 +318,11 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
     }
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
+        // With fixed quorums, no electorate says that a spare is no replica.
+        if !self.config.supports_member_changes() && !self.is_member() {
+            return None;
+        }
+
         self.machine.list_values(keys)
     }
 
@@ -372,12 +388,14 @@ impl<M: StateMachine> Process for MultiPaxos<M> {
 }
 
 impl<M: StateMachine> MultiPaxos<M> {
-    pub(super) fn campaign_if_first_leader(
+    pub(super) fn apply_added_keys(
         &mut self,
         settings: &Settings,
         boot: BootKind,
         ctx: &mut Context<Self>,
     ) {
+        self.limits = Limits::from_settings(settings);
+
         if boot == BootKind::First && first_leader::read(settings) == Some(self.id) {
             self.start_campaign(ctx);
         }
@@ -393,6 +411,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     ) -> Self {
         let mut node = MultiPaxos {
             config: *config,
+            limits: Limits::default(),
             id: ctx.id(),
             promised: Ballot::NONE,
             log: SlotLog::default(),

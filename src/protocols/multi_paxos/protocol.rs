@@ -22,7 +22,7 @@ use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, Vali
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new("multi-paxos", DESCRIPTION, run_cluster)
         .with_section(config::SECTION)
-        .with_variations(config::VARIATIONS)
+        .with_variations(concat_slices![config::VARIATIONS, config::DRAWS])
         .with_bugs(config::BUGS)
         .with_tolerated_faults(config::TOLERATED_FAULTS)
         .with_validation(validate)
@@ -84,7 +84,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 }
 
 fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
-    effects.apply_to_cluster([first_leader::KEY.name]);
+    effects.apply_to_cluster(config::ADDED_KEYS.iter().map(|key| key.name));
     effects.declare_serving_nodes(
         count_serving_nodes(config, effects.scenario()),
         config.nodes,
@@ -98,6 +98,7 @@ fn declare_effects(config: &MultiPaxosConfig, effects: &mut Effects<'_>) {
         "leases need `reads = \"lease\"`",
         [
             "drift_bound",
+            "max_lease_rounds",
             Bug::LeaseIgnoresDrift.into(),
             Bug::ForgetsGrantedLease.into(),
             PrivateBug::AcceptEndsLease.into(),
@@ -182,18 +183,18 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
     let serving = count_serving_nodes(&config, scenario);
     let clients = run::create_clients_of_serving_nodes(scenario, service, serving, scenario.nodes);
 
+    // A campaign can rightly fail, as that of a removed node does.
+    let commands = MultiPaxosAdmin::COMMANDS.iter().map(|command| command.name);
+
     Simulation::<MultiPaxos, _, _>::new(config)
         .with_node_settings(scenario, read_config)
-        .with_added_keys(
-            scenario,
-            &[first_leader::KEY],
-            MultiPaxos::campaign_if_first_leader,
-        )
+        .with_added_keys(scenario, config::ADDED_KEYS, MultiPaxos::apply_added_keys)
         .with_clients(clients)
         .with_monitor(SlotMonitors::new(scenario.nodes))
         .with_admin_commands(MultiPaxosAdmin::parse)
         .with_max_damaged_disks(max_failures as u32)
         .with_quorum(nodes as usize - max_failures)
+        .with_role_commands(commands.filter(|name| *name != "campaign"))
         .with_durable_writes(true)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)

@@ -48,12 +48,10 @@ pub(super) struct PendingReads {
     /// The reads that wait for a quorum to acknowledge their round, and those that wait for the
     /// next round.
     pub(super) queue: ReadQueue<Read>,
-    /// The numbers and start times of the last `MAX_ROUND_STARTS` rounds, oldest first. Without
+    /// The numbers and start times of the last `max_lease_rounds` rounds, oldest first. Without
     /// leases, the list is empty.
-    round_starts: VecDeque<(u64, SimTime)>,
+    pub(super) round_starts: VecDeque<(u64, SimTime)>,
 }
-
-const MAX_ROUND_STARTS: usize = 64;
 
 impl<M: StateMachine> MultiPaxos<M> {
     pub(super) fn on_read_request(&mut self, read: Read, ctx: &mut Context<Self>) {
@@ -154,7 +152,7 @@ impl<M: StateMachine> MultiPaxos<M> {
 
         if self.config.reads == ReadMode::Lease {
             reads.round_starts.push_back((reads.round, ctx.now()));
-            if reads.round_starts.len() > MAX_ROUND_STARTS {
+            if reads.round_starts.len() > self.limits.max_lease_rounds {
                 reads.round_starts.pop_front();
             }
         }

@@ -24,9 +24,6 @@ use crate::replication::{
     self, Ballot, CommandBatch, KvMachine, LogResponse, Pacer, SnapshotTransfer, StateMachine,
 };
 
-/// The response to a `Fetch` is a single message, because reordered messages would cause repeated
-/// fetches.
-pub(super) const MAX_FETCHED: usize = 256;
 const MAX_FETCHES: u32 = 3;
 /// The sender of a costly snapshot ignores some repeated fetches, and a new start would waste much.
 const MAX_FETCHES_OF_COSTLY_SNAPSHOT: u32 = 12;
@@ -46,7 +43,7 @@ pub(super) struct CatchUpState<M> {
     fetches: u32,
     /// The receiver and the snapshot of each unfinished transfer, at most one for each receiver. A
     /// transfer continues even if the node has a newer snapshot.
-    outgoing_snapshots: Vec<(NodeId, Arc<Snapshot<M>>)>,
+    pub(super) outgoing_snapshots: Vec<(NodeId, Arc<Snapshot<M>>)>,
 }
 
 impl<M> Default for CatchUpState<M> {
@@ -218,7 +215,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
 
         let first = chosen.next();
-        let commands = self.log.commands_in_slots(first, self.applied, MAX_FETCHED);
+        // The response is a single message, because reordered messages would cause repeated fetches.
+        let commands = self
+            .log
+            .commands_in_slots(first, self.applied, self.limits.max_fetched);
         if !commands.is_empty() {
             let commands = CommandBatch::from(commands.as_slice());
             let response = Message::Chosen {

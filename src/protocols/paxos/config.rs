@@ -2,6 +2,7 @@
 
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{Count, Word};
+use crate::base::keys::declare::draws;
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, Moment, Section, Variation, choices, format_exact_duration, keys,
     settings,
@@ -38,6 +39,7 @@ settings! {
         pub nodes: u32 => nodes;
         /// Number of proposers, which are the first nodes of the cluster. The other nodes redirect
         /// clients to a proposer. By default, all nodes are proposers.
+        #[draw(values = [1, 2], chance = 0.4)]
         pub proposers: u32 = nodes, NODES;
         /// Groups of nodes that form a quorum.
         pub quorums: QuorumSystem => QuorumSystem::from_settings(settings, nodes), QUORUM_SETTINGS;
@@ -45,18 +47,23 @@ settings! {
         /// inform all nodes, which learn the decision even if the proposer fails. With `proposer`,
         /// acceptors inform only the proposer, which then informs the other nodes. With `proposer`,
         /// nodes send fewer messages, but most nodes learn the decision one message delay later.
+        #[draw(values = ["proposer"], chance = 0.5)]
         pub learning: VoteReceivers = "all";
         /// Time after which a proposer resends its request to the nodes that have not responded.
         /// This time doubles with each retry, up to `backoff_max`.
+        #[draw(values = ["10ms", "200ms"], chance = 0.5)]
         pub resend_after: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Initial upper limit of the random back-off after a pre-empted ballot. Each pre-emption
         /// doubles the limit, and each successful ballot reduces it by `backoff_min`. A proposer
         /// uses the same limit for all instances.
+        #[draw(values = ["1ms", "40ms"], chance = 0.5)]
         pub backoff_min: SimDuration = "5ms", KeyKind::TIMEOUT;
         /// Maximum random back-off of a proposer after a pre-empted ballot.
+        #[draw(values = ["100ms"], extreme = true, unless = ["slow-round-trips"])]
         pub backoff_max: SimDuration = "500ms", KeyKind::TIMEOUT;
         /// Interval at which clients start a new Paxos instance for each key. A decided instance
         /// never changes, so only new instances test the protocol.
+        #[draw(values = ["30ms", "1s"], chance = 0.5)]
         pub fresh_after: SimDuration = "200ms", KeyKind::TIMEOUT;
         /// The enabled planted bugs.
         pub bugs: PaxosBugs => PaxosBugs::from_names(bugs);
@@ -183,6 +190,15 @@ impl PaxosConfig {
     }
 }
 
+pub(super) const DRAWS: &[Variation] = concat_slices![PaxosConfig::DRAWS, DRAWS_OF_OTHER_KEYS];
+
+const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
+    "phase1_quorum": (values = [1, 2, 3, 4], chance = 0.08);
+    "phase2_quorum": (values = [1, 2, 2, 3], chance = 0.08);
+    "grid_rows": (values = [2, 3], chance = 0.1);
+};
+
+/// The frozen draws of versions 1 and 2 of the search.
 #[doc(hidden)]
 pub const VARIATIONS: &[Variation] = &[
     Variation::new("proposers", &[Count(1)]),

@@ -45,6 +45,8 @@ settings! {
         /// hold no client data. The supervisors are the last nodes of the cluster, and all other
         /// nodes are replicas. The first node is the initial primary. Without supervisors, only an
         /// admin command can replace the primary.
+        #[draw(values = [0], with = { form = "asynchronous" }, lossy = true)]
+        #[draw(values = [1, 2])]
         pub supervisors: u32 = 3, KeyKind::count(0..=1_000, "nodes");
         /// Number of replicas, which are the first nodes of the cluster.
         pub replicas: u32 => nodes.saturating_sub(supervisors);
@@ -52,10 +54,18 @@ settings! {
         /// `in-sync`, a write needs acknowledgements of all in-sync secondaries. With
         /// `semi-synchronous`, a write needs acknowledgements of `acks` secondaries. With
         /// `asynchronous`, the primary waits for no secondary, so acknowledged writes can be lost.
+        #[draw(values = ["asynchronous"], lossy = true, chance = 0.6)]
+        #[draw(
+            values = ["semi-synchronous"],
+            with = { ack_timeout = "500ms" },
+            favours = ["partition", "crash", "admin"],
+            moments = ["elected", "epoch-entered", "failing-over", "first-commit", "transferring"],
+        )]
         pub form: ReplicationMode = "in-sync";
         /// How secondaries receive log entries. With `push`, the primary sends new entries to the
         /// secondaries. With `poll`, the secondaries request new entries from the primary. The
         /// value `poll` requires `form = "asynchronous"`.
+        #[draw(values = ["poll"], with = { poll_min = "20ms", poll_max = "100ms" })]
         pub transport: LogDelivery = "push";
         /// Minimum time that an up-to-date secondary waits before its next poll (ArangoDB's
         /// idleMinWaitTime). The key `poll_min` applies only with `transport = "poll"`.
@@ -65,50 +75,71 @@ settings! {
         /// key `poll_max` applies only with `transport = "poll"`.
         pub poll_max: SimDuration = "2.5s", KeyKind::TIMEOUT;
         /// Maximum number of log entries in one message.
+        #[draw(
+            values = [1, 2, 3],
+            chance = 0.5,
+            extreme = true,
+            unless = ["slow-round-trips"],
+            favours = ["replace", "delay", "duplicate"],
+        )]
+        #[draw(values = [16])]
         pub max_entries: usize = 64, ENTRIES;
         /// Maximum number of unacknowledged entries that the primary sends to a secondary. The key
         /// `max_in_flight` applies only with `transport = "push"`.
+        #[draw(values = [1, 2, 3], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [16, 64])]
         pub max_in_flight: u64 = 1024, ENTRIES;
         /// Interval at which a primary sends heartbeats to its secondaries. The primary also
         /// resends unacknowledged entries every `push_interval`. Without supervisors, a secondary
         /// contacts a new primary every `push_interval` until the primary responds.
+        #[draw(values = ["30ms", "200ms"], chance = 0.5)]
         pub push_interval: SimDuration = "100ms", KeyKind::TIMEOUT;
         /// Number of secondaries that must hold a write before the primary acknowledges the write.
         /// The key `acks` applies only with `form = "semi-synchronous"`.
+        #[draw(values = [2])]
         pub acks: u32 = 1, REPLICAS;
         /// Whether a secondary acknowledges a write before or after it syncs the write. With
         /// `disk`, a secondary acknowledges only durable writes. With `memory`, a secondary
         /// acknowledges writes immediately, and can lose writes in a crash. The key `ack_on`
         /// applies only with `form = "semi-synchronous"`.
+        #[draw(values = ["memory"], lossy = true, chance = 0.6)]
         pub ack_on: AckDurability = "disk";
         /// Time that a primary waits for enough acknowledgements (`acks`) before `fallback`
         /// applies. The key `ack_timeout` applies only with `form = "semi-synchronous"`.
+        #[draw(values = ["200ms", "2s"], chance = 1, needs = { form = "semi-synchronous" })]
         pub ack_timeout: SimDuration = "10s", KeyKind::TIMEOUT;
         /// Behavior of a primary if fewer than `acks` secondaries acknowledge a write within
         /// `ack_timeout`. With `refuse`, the primary rejects new writes. With `asynchronous`, the
         /// primary acknowledges writes without waiting for secondaries. Once `acks` secondaries
         /// have caught up, writes again wait for acknowledgements. Writes that only the primary
         /// holds can be lost. The key `fallback` applies only with `form = "semi-synchronous"`.
+        #[draw(values = ["asynchronous"], lossy = true, chance = 0.6)]
         pub fallback: AckTimeoutFallback = "refuse";
         /// Maximum time that a secondary in the in-sync set can delay a write or read. The primary
         /// drops a slower secondary from the in-sync set.
+        #[draw(values = ["300ms", "500ms", "1s"], chance = 1, needs = { form = "in-sync" })]
         pub follower_timeout: SimDuration = "3s", KeyKind::TIMEOUT;
         /// Minimum number of replicas in the in-sync set, including the primary. If the in-sync set
         /// has fewer replicas, the primary rejects writes (ArangoDB's writeConcern).
+        #[draw(values = [2, 2, 3])]
         pub min_in_sync: u32 = 1, REPLICAS;
         /// Maximum number of entries that a dropped secondary may lack when it starts to rejoin the
         /// in-sync set. During the rejoin, the primary keeps the entries that the secondary needs
         /// (ArangoDB's soft lock).
+        #[draw(values = [2, 5], with = { hard_lag = 0 })]
+        #[draw(values = [4, 20], with = { hard_lag = 4 })]
         pub soft_lag: u64 = 1000, LAG;
         /// If a rejoining secondary lacks at most `hard_lag` entries, new writes wait until the
         /// secondary has rejoined the in-sync set (ArangoDB's hard lock).
         pub hard_lag: u64 = 64, LAG;
         /// Maximum time that the primary keeps old log entries for a secondary that rejoins the
         /// in-sync set.
+        #[draw(values = ["1s", "2s"], chance = 1, needs = { form = "in-sync" })]
         pub soft_stop: SimDuration = "10s", KeyKind::TIMEOUT;
         /// Maximum time that writes wait for a secondary to rejoin the in-sync set. The admin
         /// command `failover` fails if the new primary does not catch up within `hard_stop`. The
         /// admin command `force-failover` collects responses of the replicas for `hard_stop`.
+        #[draw(values = ["200ms", "500ms"], chance = 1)]
         pub hard_stop: SimDuration = "1s", KeyKind::TIMEOUT;
         /// Interval at which a replica sends heartbeats to the supervisors.
         pub heartbeat_interval: SimDuration = "1s", KeyKind::TIMEOUT;
@@ -120,6 +151,42 @@ settings! {
         pub ok_threshold: SimDuration = "5s", KeyKind::TIMEOUT;
         /// Time without a heartbeat after which the supervisors replace a primary (ArangoDB's
         /// supervision-grace-period). The leading supervisor measures `grace` with its own clock.
+        #[draw(
+            values = ["1000ms"],
+            chance = 0.3,
+            with = {
+                heartbeat_interval = "300ms",
+                supervision_interval = "100ms",
+                ok_threshold = "400ms",
+                first_grace = "2000ms",
+                supervisor_timeout_min = "400ms",
+                supervisor_timeout_max = "600ms",
+            },
+        )]
+        #[draw(
+            values = ["2000ms"],
+            chance = 0.3,
+            with = {
+                heartbeat_interval = "200ms",
+                supervision_interval = "300ms",
+                ok_threshold = "1000ms",
+                first_grace = "3000ms",
+                supervisor_timeout_min = "300ms",
+                supervisor_timeout_max = "600ms",
+            },
+        )]
+        #[draw(
+            values = ["600ms"],
+            chance = 1,
+            with = {
+                heartbeat_interval = "50ms",
+                supervision_interval = "50ms",
+                ok_threshold = "300ms",
+                first_grace = "1000ms",
+                supervisor_timeout_min = "250ms",
+                supervisor_timeout_max = "600ms",
+            },
+        )]
         pub grace: SimDuration = "15s", KeyKind::TIMEOUT;
         /// Maximum time that a newly elected supervisor waits for the first heartbeat of every
         /// replica. A supervisor that waits for first heartbeats does not replace a primary.
@@ -132,20 +199,35 @@ settings! {
         pub election_max as supervisor_timeout_max: SimDuration = "5s", KeyKind::TIMEOUT;
         /// Number of entries between two snapshots of a replica. After each snapshot, the replica
         /// truncates its log.
+        #[draw(
+            values = [1, 1, 2, 3],
+            extreme = true,
+            chance = 0.6,
+            with = { log_keep = 0 },
+            favours = ["clog", "crash", "partition"],
+            moments = ["compacted", "snapshot-installed", "snapshot-part"],
+        )]
+        #[draw(values = [2, 5, 10, 20, 100], chance = 0.7)]
         pub snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
         /// Number of old log entries that a replica keeps after a snapshot, for lagging
         /// secondaries.
+        #[draw(values = [0, 1, 3, 10], chance = 0.7)]
         pub log_keep: u64 = 1000, LAG;
         /// Maximum number of snapshot bytes in one message.
+        #[draw(values = [64, 100], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [2000])]
         pub snapshot_chunk: u32 = 65536, KeyKind::count(1..=1_000_000_000, "bytes");
         /// Maximum number of open client sessions. If the limit is reached, a new session replaces
         /// the least recently used session.
+        #[draw(values = [8], extreme = true)]
+        #[draw(values = [20])]
         pub max_sessions: u32 = 4096, KeyKind::count(1..=1_000_000, "sessions");
         /// Replicas that answer reads. With `fenced`, the primary answers a read after it has
         /// confirmed that no other replica has become the primary. With `primary`, the primary
         /// answers reads immediately. With `in-sync`, every replica answers reads if it believes
         /// that it belongs to the in-sync set. With `any`, every replica answers reads. The default
         /// is `fenced` if the other settings allow fenced reads, and `primary` otherwise.
+        #[draw(values = ["primary", "in-sync", "any"], chance = 0.2)]
         pub reads: ReadMode = ReadMode::Fenced;
         /// The enabled planted bugs.
         pub bugs: Bugs => Bugs::from_names(bugs);
@@ -682,6 +764,10 @@ fn setting_differs_from_default(settings: &Settings, key: &str) -> bool {
     settings.is_set_by_scenario(key) && value.as_deref() != default
 }
 
+pub(super) const DRAWS: &[Variation] = concat_slices![Config::DRAWS, MinConnected::DRAWS];
+
+/// The frozen draws of versions 1 and 2 of the search. Version 3 keeps that for large data.
+///
 /// Swarm testing selects only settings that do not weaken the guarantees of the protocol.
 pub const VARIATIONS: &[Variation] = &[
     Variation::new("form", FORMS),

@@ -14,6 +14,7 @@ settings! {
         /// Minimum number of connected secondaries. With fewer, the primary rejects writes (Redis's
         /// min-replicas-to-write). It still waits for no secondary, so writes can be lost until it
         /// notices. The key needs `form = "asynchronous"`. The default is 0.
+        #[draw(values = [1, 2], with = { max_silence = "500ms" }, chance = 0.5)]
         pub(super) min_connected: u32 = const { 0 }, KeyKind::count(0..=100_000, "replicas");
         /// Time after its last message for which a secondary counts as connected (Redis's
         /// min-replicas-max-lag). A secondary whose process ends stops counting at once. The

@@ -30,6 +30,7 @@ mod protocol;
 mod raft_supervisors;
 mod reads;
 mod replica;
+mod rules;
 mod secondary;
 #[doc(hidden)]
 pub mod supervisor;

@@ -18,7 +18,7 @@ use crate::monitor::PrimarySecondaryEvent;
 use crate::process::BootKind;
 use crate::process::{
     AbstractState, Boot, Context, Either, OpenWork, OutputWrapper, Process, Quorum, RequestId,
-    ResponseDestination, describe_in_cluster,
+    ResponseDestination, StateDescription, describe_in_cluster,
 };
 use crate::protocols::surviving_state::ReplicatedLog;
 use crate::replication::{KvRequest, KvResponse, LogRequest, LogResponse, StateMachine};
@@ -359,6 +359,11 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         let has_data = |node: &NodeId| with_data.iter().all(|quorum| quorum.members.contains(node));
         quorums.extend(with_data.iter().cloned());
 
+        // The next primary needs `min_connected` secondaries too.
+        if config.form == ReplicationMode::Asynchronous {
+            quorums.extend(of_primary.into_iter().filter(|quorum| quorum.needed > 1));
+        }
+
         let assignments = available.iter().filter_map(|(_, node)| match &node.role {
             NodeRole::Supervisor { group, .. } => read_stored_assignment(group),
             NodeRole::Replica(_) => None,
@@ -373,6 +378,23 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
 
     fn replica_values(&self, keys: u32) -> Option<Vec<Value>> {
         self.as_replica()?.replica_values(keys)
+    }
+
+    fn describe_state(&self, state: &mut StateDescription) {
+        match &self.role {
+            NodeRole::Replica(replica) => replica.describe_state(state),
+            NodeRole::Supervisor { group, .. } if state.checks_rules() => {
+                group.describe_state(state)
+            }
+            NodeRole::Supervisor { .. } => {}
+        }
+    }
+
+    fn announcement(message: &Self::Message) -> Option<(&'static str, u64)> {
+        match message {
+            Either::First(own) => R::announcement(own),
+            Either::Second(own) => G::announcement(own),
+        }
     }
 
     fn list_open_work(&self, work: &mut OpenWork) {

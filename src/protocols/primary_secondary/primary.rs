@@ -38,10 +38,10 @@ pub(super) struct PrimaryState<M: StateMachine> {
     /// The time at which the replica became the primary. No timeout for a secondary starts earlier.
     since: SimTime,
     /// The entries from `first_index` on that are not committed yet, in log order and without gaps.
-    uncommitted: VecDeque<UncommittedEntry>,
+    pub(super) uncommitted: VecDeque<UncommittedEntry>,
     /// The writes that arrived during a hard stop, oldest first. They are not in the log. Outside a
     /// hard stop, the list is empty.
-    delayed_writes: Vec<(RequestOrigin, LogRequest<M::Command>)>,
+    pub(super) delayed_writes: Vec<(RequestOrigin, LogRequest<M::Command>)>,
     /// The fenced reads that wait for a write quorum. Round numbers start at `incarnation << 32`.
     pub(super) reads: PendingReads,
     /// The secondary that is rejoining the in-sync set. Only one secondary rejoins at a time.
@@ -66,7 +66,7 @@ pub(super) struct PrimaryState<M: StateMachine> {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct UncommittedEntry {
+pub(super) struct UncommittedEntry {
     /// The place of the entry in the log. Invariant: `commit < index`.
     index: u64,
     /// The start of `ack_timeout` and `follower_timeout` for this entry.

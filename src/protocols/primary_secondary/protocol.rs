@@ -18,7 +18,7 @@ use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, Vali
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new("primary-secondary", DESCRIPTION, run_cluster)
         .with_section(config::SECTION)
-        .with_variations(config::VARIATIONS)
+        .with_variations(concat_slices![config::VARIATIONS, config::DRAWS])
         .with_bugs(config::BUGS)
         .with_tolerated_faults(config::TOLERATED_FAULTS)
         .with_validation(validate)
@@ -273,6 +273,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_admin_commands(Admin::parse)
         .with_max_damaged_disks(config.max_damaged_disks())
         .with_quorum(config.min_available_nodes())
+        .with_role_commands(Admin::COMMANDS.iter().map(|command| command.name))
         .with_durable_writes(is_durable)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)

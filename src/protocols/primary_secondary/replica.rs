@@ -14,7 +14,7 @@ use crate::base::{ClientId, DiskError, NodeId, SimDuration, SimTime, Ticket, plu
 use crate::history::Value;
 use crate::monitor::{self, LogEvent, PrimarySecondaryEvent};
 use crate::process::{
-    AbstractState, Boot, BootKind, Context, OpenWork, Process, Quorum, RequestId,
+    AbstractState, Boot, BootKind, Context, OpenWork, Process, Quorum, RequestId, StateDescription,
 };
 use crate::protocols::kv_log::Read;
 use crate::replication::{
@@ -107,7 +107,7 @@ pub struct Replica<M: StateMachine = KvMachine> {
     pub(super) incarnation: u64,
     /// The number of the latest heartbeat or `HowFar` request. The upper 32 bits are the
     /// incarnation, so message numbers never repeat.
-    last_number: u64,
+    pub(super) last_number: u64,
 }
 
 /// Supervisors appoint a primary, or an agent on the replica's node takes a lock for it.
@@ -338,6 +338,16 @@ impl<M: StateMachine> Process for Replica<M> {
             .with_flags((self.has_all_data, membership, activity))
             .with_terms([self.epoch.0, last.epoch.0])
             .with_positions([last.index, self.assignment.revision])
+    }
+
+    fn describe_state(&self, state: &mut StateDescription) {
+        if state.checks_rules() {
+            self.describe_rules(state);
+        }
+    }
+
+    fn announcement(message: &Self::Message) -> Option<(&'static str, u64)> {
+        super::rules::find_announcement::<M>(message)
     }
 
     fn takes_part(&self) -> bool {

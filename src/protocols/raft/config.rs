@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use super::moments;
 use crate::base::keys::VariedValue::{self, Count, Flag, With, WithFaults, Word};
+use crate::base::keys::declare::draws;
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, REORDERED_MESSAGES, Section, Settings, Variation, choices, settings,
 };
@@ -45,6 +46,13 @@ settings! {
         /// Number of nodes.
         pub nodes: u32 => nodes;
         /// Minimum time without a leader before a node starts an election.
+        #[draw(values = ["150ms"], with = { election_timeout_max = "200ms" }, chance = 0.15)]
+        #[draw(values = ["200ms"], with = { election_timeout_max = "600ms" }, chance = 0.08)]
+        #[draw(
+            values = ["500ms"],
+            with = { election_timeout_max = "650ms", heartbeat_interval = "200ms" },
+            chance = 0.2,
+        )]
         pub election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
         /// Maximum time without a leader before a node starts an election. Each election timeout is
         /// a random time between `election_timeout_min` and `election_timeout_max`.
@@ -52,31 +60,52 @@ settings! {
         /// Interval at which a leader sends heartbeats.
         pub heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Maximum number of entries in one AppendEntries message.
+        #[draw(values = [1, 2, 3], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [16])]
         pub max_entries: usize = 64, KeyKind::count(1..=1_000_000, "entries");
         /// Maximum number of unacknowledged entries that a leader sends to a follower.
+        #[draw(values = [1, 2, 3], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [16, 64])]
         pub max_in_flight: u64 = 1024, KeyKind::count(1..=1_000_000, "entries");
         /// Number of initial voters, which are the first nodes of the cluster. The other nodes are
         /// spares until an admin command adds them. By default, all nodes are voters.
+        #[draw(values = [1, 2, 3, 3, 3, 4], chance = 0.2)]
         pub voters: u32 = nodes, KeyKind::count(1..=100_000, "nodes");
         /// How the cluster changes its voters. With `joint`, a change passes through a joint
         /// configuration of the old and the new voters. With `single`, each change adds or removes
         /// one voter.
+        #[draw(values = ["single"], chance = 0.5, favours = ["partition", "admin", "crash"])]
         pub change as membership: MembershipChangeMethod = "joint";
         /// When a membership change takes effect on a node. With `append`, a node uses the new
         /// members as soon as the change is in its log. With `apply`, a node uses the new members
         /// after it has applied the change, as in etcd.
+        #[draw(values = ["apply"], chance = 0.4)]
         pub activation: MembershipActivation = "append";
         /// If true, a node asks the other nodes for pre-votes before it starts a new term. Without
         /// a majority of pre-votes, the node does not start an election.
+        #[draw(values = [true], chance = 0.5)]
+        #[draw(
+            values = [true],
+            chance = 0,
+            required_by = ["admin"],
+            needs = { election_timeout_max = ["200ms", "650ms"] },
+        )]
         pub pre_vote: bool = false;
         /// If true, a leader steps down after `election_timeout_min` without responses from a
         /// majority. After a message from a leader, a node also ignores vote requests until
         /// `election_timeout_min` has passed.
+        #[draw(values = [true], chance = 0.4, required_by = ["admin"])]
         pub check_quorum: bool = false;
         // `parallel_vote` follows the dissertation, §9.3.
         /// If true, a candidate requests votes while it writes its own vote to disk. An election
         /// then waits for one disk write instead of two, and split votes are less frequent. If
         /// false, a candidate requests votes only after its own vote is durable.
+        #[draw(
+            values = [true],
+            chance = 0.4,
+            favours = ["stall_disk", "crash", "partition"],
+            moments = ["committed", "first-commit", "stored", "elected"],
+        )]
         pub parallel_vote: bool = false;
         /// How nodes answer reads. With `read-index`, the leader first confirms with a majority
         /// that it still leads. With `log`, each read becomes an entry of the log. With `lease`,
@@ -84,19 +113,51 @@ settings! {
         /// on `check_quorum`. With `follower`, a node asks the leader for the commit index before
         /// the node answers a read. With `stale`, any node answers from its own state, which may be
         /// outdated. With `stale`, the default of `[check] levels` is `linearizable-writes`.
+        #[draw(
+            values = ["lease"],
+            chance = 0.2,
+            unless = ["step_clock", "stop_clock"],
+            favours = ["partition", "crash", "drift_clock", "admin"],
+        )]
+        #[draw(
+            values = ["follower"],
+            chance = 0.25,
+            favours = ["crash", "delay", "duplicate", "clog"],
+        )]
+        #[draw(values = ["log", "log", "stale"], chance = 0.25)]
         pub reads: ReadMode = "read-index";
         /// Maximum clock drift that leases tolerate.
+        #[draw(
+            values = [500000],
+            chance = 0.1,
+            required_by = ["drift_clock"],
+            needs = { reads = "lease" },
+        )]
         pub drift_bound_ppm as drift_bound: u32 = 10000, KeyKind::count(0..=500_000, "parts per million");
         /// Number of entries between two snapshots of a node. After each snapshot, the node
         /// discards old log entries.
+        #[draw(
+            values = [1, 1, 2, 3],
+            extreme = true,
+            chance = 0.6,
+            with = { snapshot_keep = 0 },
+            favours = ["clog", "crash", "partition"],
+            moments = ["compacted", "snapshot-installed", "snapshot-part"],
+        )]
+        #[draw(values = [2, 5, 10, 20, 100], chance = 0.7)]
         pub snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
         /// Number of old entries that a node keeps in its log after each snapshot, for lagging
         /// followers.
+        #[draw(values = [0, 1, 3, 10], chance = 0.7)]
         pub snapshot_keep: u64 = 1000, KeyKind::count(0..=1_000_000_000, "entries");
         /// Maximum number of snapshot bytes in one message.
+        #[draw(values = [64, 100], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
+        #[draw(values = [2000])]
         pub snapshot_chunk: u32 = 65536, KeyKind::count(1..=1_000_000_000, "bytes");
         /// Maximum number of open client sessions. A new session beyond this limit ends the least
         /// recently used session.
+        #[draw(values = [8], extreme = true)]
+        #[draw(values = [20])]
         pub max_sessions: u32 = 4096, KeyKind::count(1..=1_000_000, "sessions");
         /// The enabled planted bugs.
         pub bugs: RaftBugs => RaftBugs::from_names(bugs);
@@ -106,7 +167,7 @@ settings! {
 
 settings! {
     /// How a server offers Raft to its clients. [`RaftConfig`] cannot grow, so it lacks these keys.
-    #[derive(Clone, Copy, Default, Debug)]
+    #[derive(Clone, Copy, Debug)]
     pub(super) struct ServerSettings {
         /// The node that starts an election at its first start.
         pub(super) first_leader: Option<NodeId> => first_leader::read(settings), &[first_leader::KEY];
@@ -114,26 +175,40 @@ settings! {
         /// entry, as in etcd. A write waits while the follower knows no leader, and the leader
         /// announces each commit at once. If false, which is the default, a follower redirects the
         /// client to the leader.
+        #[draw(values = [true], favours = ["partition", "crash", "delay", "duplicate"])]
         pub(super) forward_writes: bool = const { false };
         /// If true, a follower has one ReadIndex request under way, and later reads wait for the
         /// next request, as in etcd. If false, which is the default, a follower asks once for each
         /// read. The key applies only with `reads = "follower"`.
+        #[draw(values = [true], chance = 0.5, needs = { reads = "follower" })]
         pub(super) batch_reads: bool = const { false };
         /// If true, each client knows only the node that `clients.ask` selects, and repeats its
         /// requests there, even if the node is down. The key needs `forward_writes`. The default is
         /// false.
+        #[draw(values = [true], chance = 0.1, unless = ["admin"])]
         pub(super) single_endpoint: bool = const { false };
         /// When a node that is no member becomes a voter. With `catch-up`, which is the default, the
         /// node first receives the log. With `at-once`, it counts in the quorum even if it does not
         /// run yet, as after `member add` of etcd. The leader then refuses the change while a voter
         /// does not respond. With `forced`, the leader accepts it even then, as etcd does with
         /// `--strict-reconfig-check=false`. A learner always catches up before it becomes a voter.
+        #[draw(values = ["at-once", "forced"])]
         pub(super) new_voters: NewVoters = const { NewVoters::CatchUp };
         /// If true, the command `add-learner` demotes a voter, as in the Raft library of etcd. If
         /// false, which is the default, the leader refuses that, as the server of etcd does.
         pub(super) demote_voters: bool = const { false };
+        /// Number of rounds after which the leader gives up a new voter that has not caught up. The
+        /// default is 10.
+        #[draw(values = [1, 2])]
+        pub(super) catch_up_rounds: u32 = const { 10 }, KeyKind::count(1..=1_000, "rounds");
     }
     pub(super) fn from_settings(settings: &Settings) -> Self;
+}
+
+impl Default for ServerSettings {
+    fn default() -> Self {
+        Self::from_settings(&Settings::default())
+    }
 }
 
 impl ServerSettings {
@@ -283,6 +358,19 @@ impl RaftConfig {
     }
 }
 
+pub(super) const DRAWS: &[Variation] = concat_slices![
+    RaftConfig::DRAWS,
+    ServerSettings::DRAWS,
+    DRAWS_OF_OTHER_KEYS
+];
+
+const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
+    "first_leader": (values = [0, 1], chance = 0.1);
+    "election_timeout_ratio": (never = "it is another way to set `election_timeout_max`");
+};
+
+/// The frozen draws of versions 1 and 2 of the search. Version 3 keeps that for large data.
+///
 /// Lease reads rely on clocks, so a swarm does not combine them with stepped or stopped clocks.
 pub const VARIATIONS: &[Variation] = &[
     // Swarm testing chooses a value more often if the list repeats the value.

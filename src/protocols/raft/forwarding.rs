@@ -11,7 +11,7 @@
 
 use super::{Command, LogIndex, Message, Raft, Role, Term};
 use crate::base::NodeId;
-use crate::process::Context;
+use crate::process::{Context, StateDescription};
 use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::kv_service::KvService;
 use crate::replication::{KvRequest, KvResponse, LogResponse, StateMachine};
@@ -60,6 +60,10 @@ impl<C> ForwardedWrites<C> {
             held: Vec::new(),
             awaited: Vec::new(),
         }
+    }
+
+    pub(super) fn describe_rules(&self, state: &mut StateDescription) {
+        state.add_requests("forwarded writes", self.held.len() + self.awaited.len());
     }
 
     #[inline(always)]

@@ -21,7 +21,7 @@ use super::{
     MembershipChangeMethod, Message, MessageOf, Raft, RaftAdmin, Role, Term, moments,
 };
 use crate::base::{Digest, NodeId, SimTime, mix_bits};
-use crate::process::{CommandId, Context, Payload, Quorum};
+use crate::process::{CommandId, Context, Payload, Quorum, StateDescription};
 use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash, refusals};
 use crate::replication::{Configuration, NodeSet, StateMachine};
 
@@ -140,6 +140,12 @@ impl Membership {
         self.update_member_sets();
     }
 
+    /// The log has discarded the entries up to `covered`.
+    pub(super) fn describe_rules(&self, covered: LogIndex, state: &mut StateDescription) {
+        let old = self.history.iter().filter(|(at, _)| *at <= covered);
+        state.add_collection("old configurations", old.count(), 1);
+    }
+
     fn update_member_sets(&mut self) {
         let latest = self.latest_configuration().1;
         if self.activation == MembershipActivation::Append {
@@ -166,7 +172,7 @@ pub(super) struct MembershipChange {
 pub(super) struct CatchUpRound {
     /// A voter of the goal that is no voter of the latest configuration.
     pub(super) node: NodeId,
-    /// Invariant: `1 <= round <= MAX_ROUNDS`.
+    /// Invariant: `1 <= round <= catch_up_rounds`.
     round: u32,
     /// The start of this round, on the leader's clock.
     started_at: SimTime,
@@ -174,8 +180,6 @@ pub(super) struct CatchUpRound {
     until: LogIndex,
 }
 
-/// If a new voter has not caught up after this many rounds, the leader cancels the change.
-const MAX_ROUNDS: u32 = 10;
 const TOO_SLOW: &str = "the new voter did not catch up in time";
 const KEEPS_VOTER: &str = "the node is a voter, and `demote_voters` is false";
 const SILENT_VOTER: &str = "a voter does not respond, and `new_voters` is not \"forced\"";
@@ -426,7 +430,7 @@ impl<M: StateMachine> Raft<M> {
             change.caught_up = change.caught_up.with_node(catch_up.node);
             change.catching_up = None;
             self.propose_next_configuration(ctx);
-        } else if catch_up.round == MAX_ROUNDS {
+        } else if catch_up.round == self.server.catch_up_rounds {
             ctx.report_command_timeout(change.command, TOO_SLOW);
             *change = MembershipChange::default();
         } else {

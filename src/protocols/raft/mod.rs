@@ -21,6 +21,7 @@ mod node;
 mod protocol;
 mod reads;
 mod replication;
+mod rules;
 #[cfg(test)]
 mod tests;
 

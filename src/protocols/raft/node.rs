@@ -393,6 +393,14 @@ impl<M: StateMachine> Process for Raft<M> {
         state.add_durable("vote", self.voted_for);
         state.add_volatile("commit index", self.commit_index.0);
         state.add_state_machine(self.machine.digest());
+
+        if state.checks_rules() {
+            self.describe_rules(state);
+        }
+    }
+
+    fn announcement(message: &Self::Message) -> Option<(&'static str, u64)> {
+        super::rules::find_announcement::<M>(message)
     }
 
     fn takes_part(&self) -> bool {

@@ -18,7 +18,7 @@ use crate::scenario::{Effects, LINEARIZABLE, LINEARIZABLE_WRITES, Scenario, Vali
 
 pub(in crate::protocols) const PROTOCOL: Protocol = Protocol::new("raft", DESCRIPTION, run_cluster)
     .with_section(config::SECTION)
-    .with_variations(config::VARIATIONS)
+    .with_variations(concat_slices![config::VARIATIONS, config::DRAWS])
     .with_bugs(config::BUGS)
     .with_tolerated_faults(config::TOLERATED_FAULTS)
     .with_validation(validate)
@@ -164,7 +164,10 @@ fn declare_effects(config: &RaftConfig, server: &ServerSettings, effects: &mut E
         change_bugs.into_iter().chain(joint_bugs),
     );
 
-    effects.require_command(&["add", "replace", "members"], ["new_voters"]);
+    effects.require_command(
+        &["add", "replace", "members"],
+        ["new_voters", "catch_up_rounds"],
+    );
     effects.require_command(&["add-learner"], ["demote_voters"]);
 
     let is_joint = config.change == MembershipChangeMethod::Joint;
@@ -252,12 +255,21 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         }
     }
 
+    // The first check after a partition can still count the earlier responses.
+    let steps_down = config.check_quorum && scenario.node_settings.is_empty();
+    let step_down_time = steps_down.then(|| config.election_timeout_min * 3);
+
+    // A campaign can rightly fail, as that of a removed node does.
+    let commands = RaftAdmin::COMMANDS.iter().map(|command| command.name);
+
     Simulation::<Raft, _, _>::new(config)
         .with_node_settings(scenario, read_config)
         .with_added_keys(scenario, ServerSettings::KEYS, Raft::apply_server_settings)
         .with_clients(clients)
         .with_monitor(LogMonitors::new(scenario.nodes))
         .with_admin_commands(RaftAdmin::parse)
+        .with_role_commands(commands.filter(|name| *name != "campaign"))
+        .with_step_down_time(step_down_time)
         .with_durable_writes(true)
         .with_surviving_writes(list_surviving_writes)
         .with_recovery_time(recovery)

@@ -30,7 +30,7 @@ use std::collections::VecDeque;
 
 use super::{Bug, LeaderState, LogIndex, Message, Raft, ReadMode, Role, moments};
 use crate::base::{NodeId, SimTime, cold_path};
-use crate::process::Context;
+use crate::process::{Context, StateDescription};
 use crate::protocols::kv_log::Read;
 use crate::replication::{LogResponse, ReadQueue, StateMachine, calculate_lease_duration};
 
@@ -92,6 +92,23 @@ pub(super) struct ForwardedReads {
     next_batch: Vec<Read>,
     /// With `batch_reads`, the time at which the node last sent its request.
     asked_at: SimTime,
+}
+
+impl PendingReads {
+    pub(super) fn describe_rules(&self, state: &mut StateDescription) {
+        state.add_requests("waiting reads", self.queue.len() + self.batches.len());
+        state.add_requests(
+            "rounds of reads",
+            self.unconfirmed_rounds.len().saturating_sub(1),
+        );
+    }
+}
+
+impl ForwardedReads {
+    pub(super) fn describe_rules(&self, state: &mut StateDescription) {
+        let asked = self.requested_reads.len() + self.confirmed_reads.len();
+        state.add_requests("forwarded reads", asked + self.next_batch.len());
+    }
 }
 
 impl<M: StateMachine> Raft<M> {

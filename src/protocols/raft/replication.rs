@@ -37,10 +37,10 @@ pub(super) struct LeaderState<M> {
     /// uses only `match_index` and `round`, with which the leader counts towards quorums.
     pub(super) progress: Vec<FollowerProgress<M>>,
     /// The leader's own unsynced log writes, oldest first, with the index of the written entry.
-    writes: VecDeque<(Ticket, LogIndex)>,
+    pub(super) writes: VecDeque<(Ticket, LogIndex)>,
     /// The entries that a client waits for, in log order. Invariant: each index exceeds
     /// `last_applied`.
-    proposals: VecDeque<(LogIndex, RequestOrigin)>,
+    pub(super) proposals: VecDeque<(LogIndex, RequestOrigin)>,
     /// The reads that wait for a confirmation round, and the lease.
     pub(super) reads: PendingReads,
     /// The index of the first entry of this term. After the commit of this no-op, the leader knows

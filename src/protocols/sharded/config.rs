@@ -59,76 +59,104 @@ settings! {
         /// the replicas in the in-sync set, and each replica has a supervisor on its server. ABD
         /// and single-decree Paxos have no log that could order a move with the writes. The map
         /// always uses Raft. The value must be the same on all nodes.
+        #[draw(values = ["multi-paxos", "primary-secondary"])]
         pub(super) group: GroupKind = "raft";
         /// Number of groups that can store shards. The value must be the same on all nodes.
+        #[draw(values = [1, 2, 2, 4], chance = 0.5)]
         pub(super) groups: u32 = 3, KeyKind::count(1..=10_000, "groups");
         /// Number of groups that store no shards until the admin command `add-group` adds them. The
         /// last groups are the spare groups. The value must be the same on all nodes.
+        #[draw(values = [1], chance = 0.1)]
         pub(super) spare_groups: u32 = 0, KeyKind::count(0..=9_999, "groups");
         /// Number of servers that host only the spare groups, so that `add-group` adds these
         /// servers to the service. The last servers are the spare servers. With 0, all groups share
         /// all servers.
+        #[draw(values = [3], with = { spare_groups = 1 }, chance = 0.1)]
         pub(super) spare_servers: u32 = 0, KeyKind::count(0..=999, "nodes");
         /// Initial number of shards, by default one for each group that is not spare. If there are
         /// more shards than keys, the last shards stay empty. The value must be the same on all
         /// nodes.
+        #[draw(values = [1, 4, 8], chance = 0.5)]
         pub(super) shards: u32 = groups.saturating_sub(spare_groups).max(1), KeyKind::count(1..=20_000, "shards");
         /// Number of servers that host each group. The default is 3, or the number of servers if
         /// that is lower.
+        #[draw(values = [1, 2], chance = 0.15)]
         pub(super) replicas: u32 = servers.saturating_sub(spare_servers).clamp(1, 3), KeyKind::count(1..=21, "replicas");
         /// How shards are assigned to groups, and groups to servers. With `[topology]`, the
         /// replicas of a group are in different regions, zones and racks if possible. The value
         /// must be the same on all nodes.
+        #[draw(values = ["modulo", "consistent-hashing", "rendezvous"], chance = 0.5)]
         pub(super) placement: PlacementMethod = "ranges";
         /// With `placement = "consistent-hashing"`, the number of points on the ring for each
         /// group, and for each unit of a server's weight. The value must be the same on all nodes.
+        #[draw(values = [1, 3])]
         pub(super) virtual_nodes: u32 = 100, KeyKind::count(1..=1_000, "points");
         /// Weight of a server: a server with a higher weight hosts more groups. Set weights in
         /// `[[node_settings]]`. Only the weights at the start of the run count.
+        #[draw(never = "only a difference between servers has an effect")]
         pub(super) weight: u32 = 1, KeyKind::count(1..=16, "");
         /// Replicas that answer reads. With `leader`, the leader of the group answers. With
         /// `follower`, any replica answers after it has asked the leader for the commit index; this
         /// needs Raft groups. With `stale`, any replica answers from its own state, and the default
         /// of `[check] levels` is `linearizable-writes`. The value must be the same on all nodes.
+        #[draw(values = ["follower", "follower", "stale"], chance = 0.5)]
         pub(super) reads: ReadMode = "leader";
         /// Load-balancing policy with which a front end chooses the replica for a read, if `reads`
         /// is `follower` or `stale`. Without front ends, clients use this policy unless
         /// `clients.balance` is set. `two-choices` compares two different random replicas.
         /// `least-request` is Envoy's policy, which can draw the same replica twice: the busiest of
         /// n replicas still gets 1/n² of the reads. The difference matters with few replicas.
+        #[draw(
+            values = ["random", "round-robin", "hash", "fewest-outstanding", "peak-ewma", "least-request"],
+            chance = 0.8,
+        )]
         pub(super) balance: BalancingPolicy = "two-choices";
         /// With `balance = "peak-ewma"`, the time in which the weight of a measured latency falls
         /// to 37 %.
+        #[draw(values = ["100ms"], chance = 0.5)]
         pub(super) balance_decay: SimDuration = "10s", KeyKind::TIMEOUT;
         /// Time that a server works on each request of a client. A server works on one request at a
         /// time, and further requests wait in a queue. Messages between servers do not wait.
+        #[draw(values = ["1ms"], chance = 0.15)]
         pub(super) request_time: Latency = "0s";
         /// If set, the check `queue-limit` fails when a server has more requests in its queue. The
         /// value must be the same on all nodes.
+        #[draw(never = "a fault can fill a queue without any bug")]
         pub(super) max_queue: Option<u32> = None, KeyKind::count(1..=1_000_000, "requests");
         /// If true, a server sends the heartbeats of all its groups to another server in one
         /// message, and receives all responses in one message.
+        #[draw(values = [false], chance = 0.4)]
         pub(super) share_heartbeats: bool = true;
         /// Interval at which the leader of a group sends heartbeats.
         pub(super) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Minimum time without a leader before a replica starts an election. The controller also
         /// repeats an unanswered request after this time.
+        #[draw(
+            values = ["200ms"],
+            with = { election_timeout_max = "350ms", heartbeat_interval = "80ms" },
+        )]
         pub(super) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
         /// Maximum time without a leader before a replica starts an election.
         pub(super) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
         /// Number of log entries between two snapshots of a replica. The replica keeps a tenth as
         /// many old entries for lagging followers.
+        #[draw(values = [1, 2, 3], extreme = true, chance = 0.6)]
+        #[draw(values = [5, 20, 100], chance = 0.7)]
         pub(super) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
         /// Maximum number of keys that a move copies in one step.
+        #[draw(values = [1, 2], chance = 0.5)]
         pub(super) copy_batch: u32 = 100, KeyKind::count(1..=1_000_000, "keys");
         /// Maximum number of moves at the same time after `add-group` or `remove-group`. The value
         /// must be the same on all nodes.
+        #[draw(values = [1, 2], chance = 0.5)]
         pub(super) max_moves: u32 = 4, KeyKind::count(1..=1_000, "moves");
         /// Time without a response from one of the two groups after which the controller rolls back
         /// a move. After the map names the new group, a move is never rolled back.
+        #[draw(values = ["150ms", "150ms", "300ms"], chance = 0.5)]
         pub(super) move_timeout: SimDuration = "1s", KeyKind::TIMEOUT;
         /// Time for which the old group keeps its copy of a moved shard. During this time, the
         /// shard cannot move, split or merge. The value must be the same on all nodes.
+        #[draw(values = ["0s", "500ms"], chance = 0.5)]
         pub(super) cleanup_delay: SimDuration = "100ms", DELAY;
         /// The enabled planted bugs.
         pub(super) bugs: Bugs => Bugs::from_names(bugs);
@@ -340,6 +368,9 @@ impl Config {
     }
 }
 
+pub(super) const DRAWS: &[Variation] = Config::DRAWS;
+
+/// The frozen draws of versions 1 and 2 of the search.
 pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new(
         "placement",

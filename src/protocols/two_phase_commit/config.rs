@@ -3,8 +3,10 @@
 
 use super::ids::Decision;
 use super::layout::Layout;
+use super::server::MAX_PENDING_ENTRIES;
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{Count, Flag, Word};
+use crate::base::keys::declare::draws;
 use crate::base::keys::{Key, KeyKind, KeyProblem, Moment, Section, Variation, choices, settings};
 use crate::concat_slices;
 use crate::protocols::extremes::ONE_TO_THREE;
@@ -56,57 +58,84 @@ settings! {
         pub(super) participant_nodes: u32 => nodes.saturating_sub(coordinator_nodes);
         /// Protocol that replicates each coordinator and each participant. With `none`, each is a
         /// single server with a log on its disk. The value must be the same on all nodes.
+        #[draw(values = ["raft", "multi-paxos"], with = { coordinator = 3, participant = 6 })]
         pub(super) group: GroupKind = "none";
         /// Number of nodes in each group. The default is 3, or 1 without groups. The value must be
         /// the same on all nodes.
+        #[draw(values = [2], with = { group = "raft", coordinator = 2, participant = 4 })]
         pub(super) replicas: u32 = if group == GroupKind::None { 1 } else { 3 }, KeyKind::count(1..=21, "replicas");
         /// Outcome that a coordinator presumes for a transaction without a log record. With
         /// `basic`, both outcomes are forced to all logs and acknowledged. With `presumed-abort`,
         /// aborts are neither forced nor acknowledged. With `presumed-commit`, participants neither
         /// force nor acknowledge commits, but the coordinator forces a record before it requests
         /// votes. The value must be the same on all nodes.
+        #[draw(values = ["basic", "presumed-commit"], chance = 0.55)]
         pub(super) variant: Variant = "presumed-abort";
         /// If true, a participant that has only read votes `ReadOnly`. It logs nothing, releases
         /// its locks at the vote, and receives no outcome. The value must be the same on all nodes.
+        #[draw(values = [false], chance = 0.4)]
         pub(super) read_only_votes: bool = true;
         /// If true, a prepared participant without an outcome also asks the other participants. A
         /// participant that knows the outcome or has not voted can answer.
+        #[draw(values = [false], chance = 0.4)]
         pub(super) cooperative_termination: bool = true;
         /// Isolation of transactions, which is also the level that the history must have. With
         /// `serializable`, reads and writes take locks, and the history must be strictly
         /// serializable. With `snapshot-isolation`, all reads of a transaction see one snapshot of
         /// all participants, and of two concurrent writers of a key only the first commits. With
         /// `read-committed`, only writes take locks. The value must be the same on all nodes.
+        #[draw(values = ["snapshot-isolation", "read-committed"], chance = 0.4)]
         pub(super) isolation: Isolation = "serializable";
         /// Handling of deadlocks between participants. With `order`, a transaction takes its locks
         /// at one participant after the other, so no deadlock can form. With `timeout`, it takes
         /// them at all participants at once, and aborts after `lock_timeout`. The value must be the
         /// same on all nodes.
+        #[draw(values = ["timeout"], chance = 0.45)]
         pub(super) deadlocks: DeadlockHandling = "order";
         /// With `deadlocks = "timeout"`, the time that a transaction waits for locks before it
         /// aborts.
+        #[draw(values = ["20ms", "150ms"])]
         pub(super) lock_timeout: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Time after which a coordinator aborts a transaction that has not got all votes. After
         /// the same time, a participant aborts a transaction for which no vote was requested.
+        #[draw(values = ["200ms", "1s"], chance = 0.5)]
         pub(super) transaction_timeout: SimDuration = "500ms", KeyKind::TIMEOUT;
         /// Time that a prepared participant waits for the outcome before it asks for it, and the
         /// interval at which it asks again. A transaction that stays prepared for longer counts as
         /// blocked. The value must be the same on all nodes.
+        #[draw(values = ["10ms", "50ms"], chance = 0.5)]
         pub(super) decision_timeout: SimDuration = "200ms", KeyKind::TIMEOUT;
         /// Interval at which a coordinator repeats an unanswered message.
+        #[draw(values = ["20ms", "300ms"], chance = 0.5)]
         pub(super) retry_interval: SimDuration = "100ms", KeyKind::TIMEOUT;
         /// Maximum time that a record which is not forced stays in memory. The next forced record
         /// takes it along.
+        #[draw(values = ["5ms", "500ms"], chance = 0.5)]
         pub(super) flush_interval: SimDuration = "100ms", KeyKind::TIMEOUT;
         /// Number of finished transactions whose outcome a participant remembers for its peers. The
         /// value must be the same on all nodes.
+        #[draw(values = [0, 2], chance = 0.5)]
         pub(super) remembered_outcomes: u32 = 100, KeyKind::count(0..=100_000, "transactions");
+        /// Number of versions of each key under snapshot isolation, by default 32. A transaction
+        /// with an older snapshot aborts. The value must be the same on all nodes.
+        #[draw(values = [1, 2, 3], chance = 0.6)]
+        pub(super) max_versions: usize = const { 32 }, KeyKind::count(1..=100_000, "versions");
+        /// Maximum number of log entries of a server that are not durable yet, by default 8. Further
+        /// records share the next entry.
+        #[draw(values = [1, 2])]
+        pub(super) max_pending_entries: u64 = MAX_PENDING_ENTRIES, KeyKind::count(1..=MAX_PENDING_ENTRIES, "entries");
         /// Number of log entries between two checkpoints of a server, or two snapshots of a member
         /// of a group.
+        #[draw(values = [1, 2, 3], extreme = true, chance = 0.6)]
+        #[draw(values = [5, 20, 100], chance = 0.7)]
         pub(super) snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000_000, "entries");
         /// Interval at which the leader of a group sends heartbeats.
         pub(super) heartbeat_interval: SimDuration = "50ms", KeyKind::TIMEOUT;
         /// Minimum time without a leader before a member of a group starts an election.
+        #[draw(
+            values = ["200ms"],
+            with = { election_timeout_max = "350ms", heartbeat_interval = "80ms" },
+        )]
         pub(super) election_timeout_min: SimDuration = "150ms", KeyKind::TIMEOUT;
         /// Maximum time without a leader before a member of a group starts an election.
         pub(super) election_timeout_max: SimDuration = "300ms", KeyKind::TIMEOUT;
@@ -245,6 +274,13 @@ impl Config {
     }
 }
 
+pub(super) const DRAWS: &[Variation] = concat_slices![Config::DRAWS, DRAWS_OF_OTHER_KEYS];
+
+const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
+    "workload": (values = ["bank"], chance = 0.1);
+};
+
+/// The frozen draws of versions 1 and 2 of the search.
 pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new("variant", &[Word("basic"), Word("presumed-commit")]),
     Variation::new("deadlocks", &[Word("timeout")]),

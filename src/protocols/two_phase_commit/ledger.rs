@@ -9,13 +9,9 @@ use super::ids::{BranchId, Decision, Epoch, Timestamp, TxnId};
 use super::locks::LockSet;
 use super::message::{BRANCH_BYTES, HEADER_BYTES, STEP_BYTES, count_value_bytes};
 use crate::base::{ClientId, Digest, HashTable, SortedMap};
-use crate::process::{Lineage, Payload, RequestId};
+use crate::process::{Lineage, Payload, RequestId, StateDescription};
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 use crate::workload::{Step, StoredValue, TransactionId};
-
-/// The number of versions of each key under snapshot isolation. A transaction with an older
-/// snapshot aborts.
-const MAX_VERSIONS: usize = 32;
 
 /// One value for each step of a transaction.
 type Results = Arc<[StoredValue]>;
@@ -178,7 +174,11 @@ impl Ledger {
         let has_snapshots = config.isolation == Isolation::Snapshot;
         Ledger {
             initial_value,
-            max_versions: if has_snapshots { MAX_VERSIONS } else { 1 },
+            max_versions: if has_snapshots {
+                config.max_versions
+            } else {
+                1
+            },
             max_outcomes: config.remembered_outcomes as usize,
             ..Ledger::default()
         }
@@ -284,6 +284,23 @@ impl Ledger {
         if forgotten > self.max_outcomes / 4 {
             self.outcomes.drain(..forgotten);
         }
+    }
+
+    pub(super) fn describe_rules(&self, state: &mut StateDescription) {
+        let transactions = (
+            Vec::from_iter(self.open.keys()),
+            Vec::from_iter(self.prepared.keys()),
+        );
+        let position = Digest::of((self.term, self.applied));
+        state.add_derived("open and prepared transactions", position, transactions);
+        state.add_derived("size of the ledger", position, self.size());
+        state.add_derived("bound of the clock", position, self.clock_bound);
+
+        state.add_collection(
+            "outcomes",
+            self.outcomes.len(),
+            2 * self.max_outcomes as u64,
+        );
     }
 
     fn list_outcomes(&self) -> &[(TxnId, BranchId, Decision)] {

@@ -15,7 +15,7 @@ use crate::base::{ClientId, JournalId, NodeId, Ticket, name_nodes_of_role};
 use crate::monitor::{LogEvent, SlotEvent};
 use crate::process::{
     Boot, Context, Either, OnCorruption, OpenWork, OutputWrapper, Payload, Process, RequestId,
-    ResponseDestination,
+    ResponseDestination, StateDescription,
 };
 use crate::protocols::moments;
 use crate::protocols::multi_paxos::{self, MultiPaxos};
@@ -200,6 +200,24 @@ impl Log {
         }
 
         RaftLog::find_surviving_machine(&raft).or_else(|| PaxosLog::find_surviving_machine(&paxos))
+    }
+
+    pub(super) fn describe_rules(&self, state: &mut StateDescription) {
+        self.ledger().describe_rules(state);
+
+        match self {
+            Log::Single(journal) => {
+                state.add_lower_bound("epoch", journal.ledger.epoch.into());
+                state.add_lower_bound("bound of the clock", journal.ledger.clock_bound);
+                state.add_collection(
+                    "entries after the checkpoint",
+                    journal.length as usize,
+                    journal.max_length,
+                );
+            }
+            Log::Raft(member) => member.process.describe_state(state),
+            Log::MultiPaxos(member) => member.process.describe_state(state),
+        }
     }
 
     pub(super) fn list_open_work(&self, work: &mut OpenWork) {

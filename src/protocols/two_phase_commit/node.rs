@@ -17,6 +17,7 @@ use crate::base::{ClientId, DiskError, NodeId, SimTime, Ticket};
 use crate::monitor::{LogEvent, SlotEvent};
 use crate::process::{
     AbstractState, Boot, Context, Either, OpenWork, Payload, Process, Quorum, RequestId,
+    StateDescription,
 };
 use crate::workload::{StoredValue, TransactionReply};
 
@@ -224,6 +225,23 @@ impl Process for Node {
         let leads = self.leads().is_some();
 
         AbstractState::new((is_coordinator, leads, self.takes_part())).with_flags(phases)
+    }
+
+    fn describe_state(&self, state: &mut StateDescription) {
+        let Some(log) = self.log.as_ref().filter(|_| state.checks_rules()) else {
+            return;
+        };
+        log.describe_rules(state);
+
+        if let Some((server, role)) = self.serving.as_deref() {
+            server.describe_rules(state);
+            if let Role::Participant(own) = role {
+                // A member of a group learns of the latest bound only from its next leader.
+                if !self.config.has_groups() {
+                    own.describe_rules(log.ledger(), state);
+                }
+            }
+        }
     }
 
     fn list_open_work(&self, work: &mut OpenWork) {

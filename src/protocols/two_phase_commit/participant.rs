@@ -16,12 +16,12 @@ use std::sync::Arc;
 
 use super::config::{self, Bug, DeadlockHandling, Isolation};
 use super::ids::{BranchId, Decision, Timestamp, TxnId};
-use super::ledger::{PreparedBranch, Record};
+use super::ledger::{Ledger, PreparedBranch, Record};
 use super::locks::{LockSet, LockTable, WantedLocks, list_needed_locks};
 use super::message::{AbortReason, Event, Message, Timer};
 use super::server::{Origin, Server};
 use crate::base::{NodeId, SortedMap, pluralize};
-use crate::process::OpenWork;
+use crate::process::{OpenWork, StateDescription};
 use crate::workload::{Step, StoredValue};
 
 /// A participant forces one record for all snapshots of the next second.
@@ -525,6 +525,11 @@ impl Participant {
 
         server.report(Event::Announced(txn, decision));
         server.send_to_node(from, Message::from_decision(txn, decision, false));
+    }
+
+    /// Only the snapshots within the bound of the `durable` ledger have been served.
+    pub(super) fn describe_rules(&self, durable: &Ledger, state: &mut StateDescription) {
+        state.add_lower_bound("clock", self.clock.min(durable.clock_bound));
     }
 
     pub(super) fn list_open_work(&self, work: &mut OpenWork) {

@@ -54,7 +54,7 @@ const DELAYED_MESSAGES: &[&str] = &[
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new("two-phase-commit", DOC, run_cluster)
         .with_section(config::SECTION)
-        .with_variations(config::VARIATIONS)
+        .with_variations(concat_slices![config::VARIATIONS, config::DRAWS])
         .with_bugs(config::BUGS)
         .with_tolerated_faults(TOLERATED_FAULTS)
         .with_validation(validate)
@@ -174,6 +174,11 @@ fn declare_effects_of_keys(config: &Config, effects: &mut Effects<'_>) {
         config.participant_nodes > config.replicas,
         "a single participant has no peers",
         ["cooperative_termination"],
+    );
+    effects.require(
+        config.isolation == Isolation::Snapshot,
+        "`isolation` is not `snapshot-isolation`",
+        ["max_versions"],
     );
     effects.require_reads(["read_only_votes"]);
 

@@ -12,10 +12,10 @@ use super::ledger::{Entry, Ledger, Record};
 use super::message::{Event, Message, Response, Timer};
 use crate::base::keys::Moment;
 use crate::base::{Fifo, NodeId, SimDuration, SimTime};
-use crate::process::{CauseId, Context, Payload, Process, WaitReason};
+use crate::process::{CauseId, Context, Payload, Process, StateDescription, WaitReason};
 use crate::workload::TransactionId;
 
-/// The maximum number of entries that are not durable yet. Further records share the next entry.
+/// The default and the maximum of the key `max_pending_entries`.
 pub(super) const MAX_PENDING_ENTRIES: u64 = 8;
 
 /// An output that waits for the forced records before it.
@@ -159,9 +159,13 @@ impl Server {
         self.needs_entry |= !self.buffer.is_empty();
     }
 
+    pub(super) fn describe_rules(&self, state: &mut StateDescription) {
+        state.add_requests("waiting outputs", self.waiting.len());
+    }
+
     /// Returns the entry that the node must append to the log now. `durable` entries are durable.
     pub(super) fn take_entry(&mut self, durable: u64) -> Option<Entry> {
-        if !self.needs_entry || self.written >= durable + MAX_PENDING_ENTRIES {
+        if !self.needs_entry || self.written >= durable + self.config.max_pending_entries {
             return None;
         }
 

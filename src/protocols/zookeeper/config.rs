@@ -2,6 +2,7 @@
 
 use super::{Bug, Bugs, SessionConfig, moments};
 use crate::base::keys::VariedValue::{self, Count, Extreme, With, WithFaults, Word};
+use crate::base::keys::declare::draws;
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, Section, Settings, Variation, choices, format_exact_duration,
     settings,
@@ -53,6 +54,7 @@ settings! {
         pub observers: u32 = 0, KeyKind::NodesOfOptionalRole;
         /// Number of workers, which are the last nodes of the cluster. A worker is a client that runs
         /// `recipe`, and that the faults of nodes can hit.
+        #[draw(values = [3], with = { voters = 3 })]
         pub workers: u32 = 0, KeyKind::NodesOfOptionalRole;
         /// Number of voters.
         pub voters: u32 => nodes.saturating_sub(observers + workers);
@@ -62,6 +64,7 @@ settings! {
         /// that exits refuses connections, a client pauses 100 ms longer between two servers, and
         /// each failed attempt to connect ends its waiting calls. The key also sets the defaults of
         /// the next three keys.
+        #[draw(values = ["3.8.0", "3.9.3"])]
         pub release: Option<Release> = None;
         /// If true, a client gives up its session after 4/3 of `session_timeout` without a
         /// response, as clients do since release 3.9.3. Older clients wait until a server reports
@@ -74,9 +77,47 @@ settings! {
         /// Time from a `shutdown` or a failed write until the connections of a server close. The server
         /// does nothing meanwhile. The default is 0, and 300 ms if `release` is set: that long, an
         /// exiting Java VM waits for threads in system calls.
+        #[draw(values = ["0s", "50ms"])]
         pub exit_delay: SimDuration = release.map_or(SimDuration::ZERO, |_| JVM_EXIT), DELAY;
         /// The unit of most timeouts (`tickTime`). A leader pings twice in each tick, and checks its
         /// quorum and the sessions once.
+        #[draw(
+            values = ["100ms"],
+            chance = 0.4,
+            with = {
+                init_limit = 5,
+                sync_limit = 2,
+                session_timeout = "400ms",
+                finalize_wait = "10ms",
+                max_notification_interval = "80ms",
+                reconnect_pause = "10ms",
+                resend_after = "40ms",
+            },
+        )]
+        #[draw(
+            values = ["100ms"],
+            chance = 0.4,
+            with = {
+                init_limit = 6,
+                sync_limit = 4,
+                session_timeout = "900ms",
+                finalize_wait = "50ms",
+                max_notification_interval = "200ms",
+                reconnect_pause = "50ms",
+                resend_after = "100ms",
+            },
+        )]
+        #[draw(
+            values = ["50ms"],
+            chance = 1,
+            with = {
+                session_timeout = "600ms",
+                finalize_wait = "20ms",
+                max_notification_interval = "160ms",
+                reconnect_pause = "30ms",
+                resend_after = "40ms",
+            },
+        )]
         pub tick_time: SimDuration = "2s", TIMER;
         /// Time for each step from an election to the end of the synchronisation (`initLimit`).
         pub init_limit: u64 = 10, TICKS;
@@ -91,6 +132,7 @@ settings! {
         pub finalize_wait: SimDuration = "200ms", TIMER;
         /// Time after which a server first repeats its vote (`minNotificationInterval`). The
         /// interval then doubles. The default is `finalize_wait`.
+        #[draw(values = ["40ms"])]
         pub min_notification_interval: SimDuration = finalize_wait, TIMER;
         /// Longest interval at which a server repeats its vote (`maxNotificationInterval`).
         pub max_notification_interval: SimDuration = "60s", TIMER;
@@ -104,30 +146,45 @@ settings! {
         /// What a key-value client does before a read. With `local`, it does nothing, and reads are
         /// sequentially consistent. With `sync`, it calls `sync`, which makes stale reads rare. With
         /// `write`, it writes an empty transaction, which makes reads linearizable.
+        #[draw(values = ["sync", "write"], chance = 0.5)]
         pub reads: ReadMode = "local";
         /// A server begins a snapshot after a random number of transactions between half of this
         /// number and all of it (`snapCount`).
+        #[draw(values = [2, 3], extreme = true, chance = 0.5)]
+        #[draw(
+            values = [4],
+            chance = 0.15,
+            favours = ["crash", "torn", "bit_rot", "fail_sync", "full_disk"],
+        )]
+        #[draw(values = [10, 30, 100], chance = 0.6)]
         pub snap_count: u64 = 100000, KeyKind::count(2..=1_000_000_000, "transactions");
         /// Time in which a snapshot copies one znode. The server applies transactions meanwhile, so
         /// the snapshot is fuzzy.
+        #[draw(values = ["1ms", "2ms", "10ms"], chance = 0.6)]
         pub snapshot_time_per_znode: SimDuration = "2us", KeyKind::TIMEOUT;
         /// Number of recent transactions from which a leader builds a DIFF (`commitLogCount`).
+        #[draw(values = [1, 5, 30], chance = 0.5, favours = ["stall_disk", "crash", "partition"])]
         pub commit_log_count: usize = 500, KeyKind::count(1..=1_000_000, "transactions");
         /// Width of the counter in a zxid. A leader that has used up the counter forces an election.
         /// Lower it to see this within a run.
+        #[draw(values = [6, 8], chance = 0.4)]
         pub counter_bits: u32 = 32, KeyKind::count(3..=32, "bits");
         /// The program of the workers. With `lock`, they take turns to use a resource. With
         /// `election`, the leader uses it, and all workers watch which of them leads. With `watches`,
         /// they make random calls of all kinds on a small tree.
+        #[draw(values = ["election", "watches"], chance = 0.5)]
         pub recipe: Recipe = "lock";
         /// Mean time between two steps of a worker. In a step, the holder of the lock uses the
         /// resource once, and `watches` makes up to three calls.
+        #[draw(values = ["50ms"])]
         pub step_time: SimDuration = "20ms", TIMER;
         /// Mean time that a worker works before it releases the lock, or resigns as the leader. The
         /// time in which it is paused or disconnected does not count.
+        #[draw(values = ["30ms", "500ms"])]
         pub hold_time: SimDuration = "100ms", TIMER;
         /// If true, the resource refuses a token that is lower than one that it has seen. Otherwise
         /// a pause of the holder or a delayed message can violate `exclusive-access`.
+        #[draw(values = [false], chance = 0, only = ["crash", "partition"])]
         pub fencing: bool = true;
         /// The enabled planted bugs.
         pub bugs: Bugs => Bugs::from_names(bugs);
@@ -365,6 +422,13 @@ impl Config {
     }
 }
 
+pub(super) const DRAWS: &[Variation] = concat_slices![Config::DRAWS, DRAWS_OF_OTHER_KEYS];
+
+const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
+    "first_leader": (values = [0, 1], chance = 0.1);
+};
+
+/// The frozen draws of versions 1 and 2 of the search.
 pub(super) const VARIATIONS: &[Variation] = &[
     // With the default timers, a run often ends before the ensemble has noticed a fault.
     Variation {

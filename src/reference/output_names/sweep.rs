@@ -13,6 +13,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["sweep.csv"];
             /// the summary of all seeds
             ["sweep.json"];
+            /// the [pairs](#pairs) of features, moments and faults that have met
+            ["pairs.csv"];
             /// the [results of the run](results.md)
             [] as "a folder for each of the first 100 failing seeds";
             /// the rows of one [shard](#shards)

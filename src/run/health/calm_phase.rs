@@ -3,7 +3,7 @@
 use crate::base::{NodeId, SimDuration, SimTime};
 use crate::faults::FaultAction;
 use crate::history::{Event, Kind};
-use crate::monitor::ELECTIONS;
+use crate::monitor::{ELECTIONS, NEW_LEADERS};
 use crate::run::execution::Execution;
 use crate::run::extra_time::{ExtraLimits, INSPECTION_INTERVAL};
 use crate::run::liveness::LivenessChecker;
@@ -44,7 +44,7 @@ pub(in crate::run) struct CalmPhase<'a> {
     /// The term that each node led at the last inspection.
     terms: Vec<Option<u64>>,
     /// Counts the changes of `terms`, for a monitor that reports no leaders.
-    new_leaders: u64,
+    pub(super) new_leaders: u64,
 }
 
 /// Ends the calm phase before all checks have a verdict.
@@ -109,18 +109,29 @@ impl<'a> CalmPhase<'a> {
     }
 
     pub(super) fn begin(&mut self) {
+        self.announce("the run has ended, and its calm phase begins".to_owned());
+        self.execution
+            .start_calm_phase(self.start, self.watcher.traces());
+    }
+
+    /// Adds a line to the trace.
+    pub(super) fn announce(&mut self, text: String) {
         if self.watcher.traces() {
             self.watcher.on_line(TraceLine {
                 event: self.execution.world().count_events(),
-                time: self.start,
+                time: self.now,
                 kind: "settle",
                 place: String::new(),
-                text: "the run has ended, and its calm phase begins".to_owned(),
+                text,
             });
         }
+    }
 
-        self.execution
-            .start_calm_phase(self.start, self.watcher.traces());
+    /// Returns false if leaders change by design.
+    pub(super) fn expects_stable_leaders(&self) -> bool {
+        let mut counted = self.take_sample().disruptions.into_iter();
+        self.scenario.private().check.stability != Some(false)
+            && counted.any(|(name, _)| name == NEW_LEADERS)
     }
 
     pub(super) fn elapsed(&self) -> SimDuration {
@@ -201,7 +212,7 @@ impl<'a> CalmPhase<'a> {
 
         let mut disruptions = monitor.count_disruptions();
         if monitor.leader_terms() == 0 {
-            disruptions.push(("new leaders", self.new_leaders));
+            disruptions.push((NEW_LEADERS, self.new_leaders));
         }
 
         // A leader that crashes can leave a change of members that the monitor has not counted.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::Health;
 use super::calm_phase::{CalmPhase, Interruption, Sample};
-use crate::base::{NodeId, SimDuration, SimTime, pluralize};
+use crate::base::{ClientId, NodeId, SimDuration, SimTime, pluralize};
 use crate::history::{Event, Function, Kind, Value};
 use crate::monitor::{COMPLETION, Cause, Subject};
 use crate::run::convergence::describe_values;
@@ -120,6 +120,14 @@ impl OpenWorkList {
             Kind::Invoke | Kind::Info => false,
         };
         let client = event.process % u64::from(clients.clients);
+
+        // A client with a single endpoint gets no answer from a node that has lost its disk.
+        let view = phase.execution.world().view();
+        let endpoint = view.single_endpoint(ClientId(client as u32));
+        if endpoint.is_some_and(|node| view.explain_node_unavailability(node).is_some()) {
+            return;
+        }
+
         self.update(Work::Client(client), !is_served, phase.now);
 
         let mut accesses = Vec::from_iter(event.key.clone().map(|key| (key, event.f.is_read())));

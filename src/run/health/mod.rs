@@ -12,6 +12,8 @@
 //! * `calm_phase` executes the events, and takes samples.
 //! * `completion`, `stability`, `cost` and `retention` each have one check.
 //! * `commands` is the last part of the check of completion.
+//! * `memory` is a part of the check of retention.
+//! * `drill` injects one more fault or command into the healthy cluster.
 //! * `twin` runs the same settings without faults, if a check has a suspicion.
 //! * `overload` withdraws a violation if clients send too much.
 
@@ -19,6 +21,8 @@ mod calm_phase;
 mod commands;
 mod completion;
 mod cost;
+mod drill;
+mod memory;
 mod overload;
 mod retention;
 mod stability;
@@ -37,7 +41,7 @@ use super::outcome::{CheckResult, Outcome};
 use super::panics::catch_panic_in_sweep;
 use super::recovery::create_passed_check;
 use crate::check::Verdict;
-use crate::monitor::{COMPLETION, COST, Cause, RETENTION, STABILITY};
+use crate::monitor::{COMPLETION, COST, Cause, DRILL, RETENTION, STABILITY};
 
 /// The cost and the journals of a healthy cluster stay below this multiple of those of its twin.
 /// Operators may have doubled the members, and a window has few operations.
@@ -103,14 +107,22 @@ fn examine(
         return Ok(());
     }
 
-    judge_windows(phase, start, twin, checks, findings)?;
+    judge_windows(phase, start.clone(), twin, checks, findings)?;
+
+    let settings = &phase.scenario.private().check;
+    if settings.checks_rules
+        && let Some((_, of_journals)) = findings
+            .iter_mut()
+            .find(|(name, _)| *name == RETENTION.name)
+        && !matches!(of_journals, Health::Sick(..))
+        && let Some(of_memory) = memory::await_small_collections(phase)?
+        && (matches!(of_memory, Health::Sick(..)) || !retention::has_suspects(phase))
+    {
+        *of_journals = of_memory;
+    }
 
     // Commands come last, because they cause elections and transfers.
-    if checks.contains(&COMPLETION.name)
-        && !findings
-            .iter()
-            .any(|(_, health)| matches!(health, Health::Sick(..)))
-    {
+    if checks.contains(&COMPLETION.name) && !is_sick(findings) {
         let (name, of_work) = findings.remove(0);
         let health = match commands::repeat_commands(phase)? {
             Health::Healthy => of_work,
@@ -119,7 +131,20 @@ fn examine(
         findings.push((name, health));
     }
 
+    if checks.contains(&DRILL.name) {
+        let health = match is_sick(findings) {
+            true => Health::NotJudged("it needs a healthy cluster".to_owned()),
+            false => drill::run_drill(phase, settings.drill, &start)?,
+        };
+        findings.push((DRILL.name, health));
+    }
     Ok(())
+}
+
+fn is_sick(findings: &Findings) -> bool {
+    findings
+        .iter()
+        .any(|(_, health)| matches!(health, Health::Sick(..)))
 }
 
 fn judge_windows(
@@ -132,7 +157,7 @@ fn judge_windows(
     let deadline = phase.now + phase.timeout;
     let mut stability = stability::Stability::default();
     let mut open = checks.to_vec();
-    open.retain(|name| *name != COMPLETION.name);
+    open.retain(|name| ![COMPLETION.name, DRILL.name].contains(name));
 
     loop {
         let window = Window {

@@ -29,11 +29,7 @@ pub(super) fn judge(
         ));
     }
 
-    // A removed node gets no entries, so it has no occasion to compact.
-    let view = phase.execution.world().view();
-    let members = view.list_available_members(view.leader());
-    let mut suspects = all.clone();
-    suspects.retain(|journal| members.contains(&journal.node) && is_suspicious(journal, &all));
+    let suspects = list_suspects(phase, &all);
     if suspects.is_empty() {
         return Some(Health::Healthy);
     }
@@ -63,6 +59,19 @@ pub(super) fn judge(
     }
 
     Some(health)
+}
+
+pub(super) fn has_suspects(phase: &CalmPhase<'_>) -> bool {
+    !list_suspects(phase, &phase.execution.world().measure_journals()).is_empty()
+}
+
+fn list_suspects(phase: &CalmPhase<'_>, all: &[MeasuredJournal]) -> Vec<MeasuredJournal> {
+    // A removed node gets no entries, so it has no occasion to compact.
+    let view = phase.execution.world().view();
+    let members = view.list_available_members(view.leader());
+    let mut suspects = all.to_vec();
+    suspects.retain(|journal| members.contains(&journal.node) && is_suspicious(journal, all));
+    suspects
 }
 
 fn withhold_verdict(journal: &MeasuredJournal) -> Health {

@@ -7,6 +7,7 @@ use crate::base::keys::{
 };
 use crate::faults::KINDS as FAULT_KINDS;
 use crate::run::{CHECKS, Protocol};
+use crate::scenario::draws::{DrawProblem, read_declared_draw};
 use crate::scenario::{decode_default_value, has_invalid_default, list_valid_names};
 
 pub(crate) fn find_declared_mistakes(protocol: &Protocol) -> Vec<ProtocolMistake> {
@@ -27,7 +28,11 @@ pub(crate) fn find_declared_mistakes(protocol: &Protocol) -> Vec<ProtocolMistake
         }
     }
     for variation in protocol.spec.varies {
-        checker.check_variation(variation);
+        match read_declared_draw(variation, protocol.spec.section.keys, &protocol.spec) {
+            None => checker.check_variation(variation),
+            Some(Ok(_)) => {}
+            Some(Err(problem)) => checker.report_invalid_draw(variation.key, problem),
+        }
     }
 
     checker.mistakes
@@ -137,6 +142,27 @@ impl DeclarationChecker<'_> {
             );
             self.add(MistakeKind::UndeclaredAdminCommand, name, &problem);
         }
+    }
+
+    fn report_invalid_draw(&mut self, key: &str, problem: DrawProblem) {
+        let explanation = match problem {
+            DrawProblem::Form { expected, found } => {
+                format!("expected {expected}, found `{found}`")
+            }
+            DrawProblem::Name { what, found, known } => {
+                let choices = format!("use one of {}", quote_names(&known));
+                format!(
+                    "there is no {what} `{found}`: {}",
+                    suggest_name_or(&choices, &found, &known)
+                )
+            }
+            DrawProblem::Value { key, kind, found } => {
+                format!("`{key}` cannot be {found}: {}", ask_for_value_of_kind(kind))
+            }
+        };
+
+        let problem = format!("has an invalid `#[draw]` of `{key}`: {explanation}");
+        self.add(MistakeKind::InvalidVariedValue, key, &problem);
     }
 
     fn check_variation(&mut self, variation: &Variation) {

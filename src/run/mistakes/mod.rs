@@ -70,7 +70,7 @@ pub enum MistakeKind {
     UndeclaredDelayedKind,
     /// A variation sets an undeclared key.
     UndeclaredVariedKey,
-    /// A variation has no values, or a value that its key does not accept.
+    /// A variation has no values, or a value that its key does not accept. Or a `#[draw]` is invalid.
     InvalidVariedValue,
     /// The tolerated faults or a variation name a kind of fault that does not exist.
     UnknownFault,

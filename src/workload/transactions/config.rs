@@ -31,17 +31,23 @@ settings! {
         /// accounts or transfer money. `clients.keys` is the number of lists, registers or
         /// accounts. `clients.reads` and `clients.writes` are the shares of reading and writing
         /// steps, or of reads and transfers.
+        #[draw(values = ["rw-register"], chance = 0.15)]
         pub workload: TransactionWorkload = "list-append";
         /// Minimum number of reads and writes in a transaction.
+        #[draw(values = [2], chance = 0.15)]
         pub min_steps: u32 = 1, STEPS;
         /// Maximum number of reads and writes in a transaction.
+        #[draw(values = [2, 8], chance = 0.5)]
         pub max_steps: u32 = 4, STEPS;
         /// Number of writes after which clients replace a list or register by a new key. A read
         /// returns a whole list, so long lists make histories large.
+        #[draw(values = [2, 8])]
         pub writes_per_key: u32 = 32, KeyKind::count(1..=1_000_000_000, "writes");
         /// Balance of each account at the start of the run.
+        #[draw(values = [5], chance = 0.5, needs = { workload = "bank" })]
         pub initial_balance: u32 = 100, KeyKind::count(1..=1_000_000_000, "");
         /// Maximum amount of a transfer. A transfer aborts if it would overdraw the account.
+        #[draw(values = [1, 20], needs = { workload = "bank" })]
         pub max_transfer: u32 = 5, KeyKind::count(1..=1_000_000_000, "");
     }
 

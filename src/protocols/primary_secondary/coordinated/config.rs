@@ -2,6 +2,7 @@
 
 use crate::base::SimDuration;
 use crate::base::keys::VariedValue::{self, Count, With, Word};
+use crate::base::keys::declare::draws;
 use crate::base::keys::{
     Key, KeyKind, KeyProblem, Moment, Section, Settings, Variation, are_equal, choices, settings,
 };
@@ -24,13 +25,16 @@ settings! {
         /// Whether replicas check the epoch of a primary, which is its fencing token. Without
         /// fencing, a secondary accepts the entries of any primary, and a primary trusts its lock
         /// until its agent demotes it.
+        #[draw(values = [false], lossy = true)]
         pub fencing: bool = true;
         /// The event of its session at which an agent demotes its primary. With `disconnected`, it
         /// is the loss of the connection. With `expired`, it is the end of the session.
+        #[draw(values = ["expired"], chance = 0.5)]
         pub demote_at: DemotionEvent = "disconnected";
         /// Time from the event `demote_at` until the primary stops. It stands for the loop of an
         /// agent and the demotion of a database. If the session returns with its lock meanwhile,
         /// the primary continues.
+        #[draw(values = ["0s", "100ms"], chance = 0.5)]
         pub demotion_delay: SimDuration = "1s", DELAY;
         /// The enabled planted bugs.
         pub bugs: Bugs => Bugs::from_names(bugs);
@@ -233,6 +237,58 @@ impl ClusterConfig {
     }
 }
 
+pub(super) const DRAWS: &[Variation] = concat_slices![FailoverConfig::DRAWS, DRAWS_OF_OTHER_KEYS];
+
+const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
+    "form": (values = ["asynchronous"], lossy = true, chance = 0.6);
+    "form": (values = ["semi-synchronous"], with = { ack_timeout = "500ms" });
+    "acks": (values = [2]);
+    "ack_timeout": (values = ["200ms", "2s"], chance = 1, needs = { form = "semi-synchronous" });
+    "fallback": (values = ["asynchronous"], lossy = true, chance = 0.6);
+    "follower_timeout": (
+        values = ["300ms", "500ms", "1s"],
+        chance = 1,
+        needs = { form = "in-sync" },
+    );
+    "min_in_sync": (values = [2, 2, 3]);
+    "soft_lag": (values = [2, 5], with = { hard_lag = 0 });
+    "soft_lag": (values = [4, 20], with = { hard_lag = 4 });
+    "soft_stop": (values = ["1s", "2s"], chance = 1, needs = { form = "in-sync" });
+    "hard_stop": (values = ["200ms", "500ms"], chance = 1);
+    "push_interval": (values = ["30ms", "200ms"], chance = 0.5);
+    "reads": (values = ["primary", "in-sync", "any"], chance = 0.2);
+    "tick_time": (
+        values = ["100ms"],
+        chance = 0.4,
+        with = {
+            init_limit = 5,
+            sync_limit = 2,
+            session_timeout = "600ms",
+            finalize_wait = "10ms",
+            max_notification_interval = "80ms",
+            reconnect_pause = "100ms",
+            resend_after = "40ms",
+        },
+    );
+    "tick_time": (
+        values = ["50ms"],
+        chance = 1,
+        with = {
+            session_timeout = "300ms",
+            finalize_wait = "20ms",
+            max_notification_interval = "160ms",
+            reconnect_pause = "30ms",
+            resend_after = "40ms",
+        },
+    );
+    "snapshot_after": (values = [1, 2, 3], extreme = true, chance = 0.6);
+    "snapshot_after": (values = [5, 20, 100], chance = 0.7);
+    "log_keep": (values = [0, 1, 10], chance = 0.7);
+    "snapshot_chunk": (values = [100], extreme = true, unless = ["slow-round-trips"]);
+};
+
+/// The frozen draws of versions 1 and 2 of the search.
+///
 /// Swarm testing selects only settings that lose no writes.
 pub(super) const VARIATIONS: &[Variation] = &[
     Variation::new(

@@ -45,7 +45,7 @@ const CHECKS: &[CheckSpec] = concat_slices![
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new(config::SECTION.name, DESCRIPTION, run_cluster)
         .with_section(config::SECTION)
-        .with_variations(config::VARIATIONS)
+        .with_variations(concat_slices![config::VARIATIONS, config::DRAWS])
         .with_bugs(BUGS)
         .with_tolerated_faults(config::TOLERATED_FAULTS)
         .with_validation(validate)

@@ -1,0 +1,105 @@
+//! What came together in a run: the features of the protocol, and the faults that had an effect.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use super::Outcome;
+use crate::base::keys::{Moment, SettingValue};
+use crate::faults::KINDS;
+use crate::scenario::Scenario;
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Ingredient {
+    /// A key of the protocol with its word or flag. All numbers of a key are one feature.
+    Feature(&'static str, Option<String>),
+    /// A critical moment at which a fault had an effect.
+    Moment(String),
+    Fault(&'static str),
+}
+
+#[derive(Clone, Default, Debug)]
+pub(crate) struct Ingredients {
+    pub(crate) all: BTreeSet<Ingredient>,
+    /// Each moment with a fault that had an effect there.
+    pub(crate) aimed: BTreeSet<(Ingredient, Ingredient)>,
+}
+
+impl Ingredient {
+    pub(crate) fn of_setting(key: &'static str, value: &SettingValue) -> Self {
+        let is_word = matches!(value, SettingValue::Bool(_) | SettingValue::Text(_));
+        Ingredient::Feature(key, is_word.then(|| value.to_string()))
+    }
+
+    pub(crate) fn kind(&self) -> &'static str {
+        match self {
+            Ingredient::Feature(..) => "feature",
+            Ingredient::Moment(_) => "moment",
+            Ingredient::Fault(_) => "fault",
+        }
+    }
+}
+
+impl fmt::Display for Ingredient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Ingredient::Feature(key, Some(value)) => write!(f, "{key} = {value}"),
+            Ingredient::Feature(name, None) | Ingredient::Fault(name) => f.write_str(name),
+            Ingredient::Moment(name) => f.write_str(name),
+        }
+    }
+}
+
+impl Ingredients {
+    /// `scenario` has the draws of the seed.
+    pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome) -> Self {
+        let mut found = Ingredients::default();
+        for (key, value) in scenario.protocol_settings.iter_written() {
+            found.all.insert(Ingredient::of_setting(key, value));
+        }
+
+        for kind in KINDS.iter().filter(|kind| scenario.has_random_fault(kind)) {
+            let counter = kind.probability.map(|key| key.counter);
+            if outcome
+                .counters
+                .faults()
+                .any(|(name, hits)| Some(name) == counter && hits > 0)
+            {
+                found.all.insert(Ingredient::Fault(kind.name));
+            }
+        }
+
+        let mut moment = None;
+        for (index, fault) in scenario.list_faults().iter().enumerate() {
+            // All faults of a burst belong to the moment of the first one.
+            let trigger = scenario
+                .triggers
+                .iter()
+                .find(|one| one.fault as usize == index);
+            let own = trigger.map(|trigger| trigger.condition.moment.as_str());
+            if own != Some(Moment::PREVIOUS_FAULT.name) {
+                moment = own;
+            }
+
+            let ends_fault = ["heal", "restart"].contains(&fault.action.kind());
+            if !ends_fault
+                && outcome
+                    .private()
+                    .log
+                    .effects
+                    .had_effect(index, &fault.action)
+            {
+                found.add_fault(fault.action.kind(), moment);
+            }
+        }
+        found
+    }
+
+    fn add_fault(&mut self, kind: &'static str, moment: Option<&str>) {
+        self.all.insert(Ingredient::Fault(kind));
+
+        if let Some(moment) = moment.map(|name| Ingredient::Moment(name.to_owned())) {
+            self.all.insert(moment.clone());
+            self.aimed.insert((moment, Ingredient::Fault(kind)));
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! Version 3 of the search draws the settings of a seed from the declarations of the keys.
+//!
+//! * `declared` reads the attributes `#[draw]` of [`settings!`](crate::settings!).
+//! * `derived` gives each other key a draw, from its variations or its type.
+//! * `layouts` has the draws that change the nodes, which the reader decodes in advance.
+//! * `selection` draws the settings of one seed.
+//! * `seed` adds the faults that these settings tolerate.
+
+mod declared;
+mod derived;
+mod layouts;
+mod seed;
+mod selection;
+
+pub(crate) use declared::{DrawProblem, read_declared_draw};
+pub(super) use layouts::list_drawn_layouts;
+
+use super::checks::CHECK;
+use super::{CheckSettings, ProtocolSpec, Scenario};
+use crate::base::Probability;
+use crate::base::keys::{Key, SettingValue, Settings, Variation};
+use crate::workload::{self, TransactionConfig};
+
+/// The first version of the search that draws from the declarations.
+pub(crate) const FIRST_VERSION: u64 = 3;
+
+/// The share of the seeds in which a draw without `chance` applies.
+const USUAL_CHANCE: f64 = 0.3;
+
+/// The section of a drawn key. `faults/swarm.rs` draws the keys of links, disks and clocks.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Table {
+    Protocol,
+    Clients,
+    Check,
+}
+
+/// One attribute `#[draw]`. The manual of [`settings!`](crate::settings!) explains its clauses.
+#[derive(Clone, PartialEq, Debug)]
+pub(crate) struct KeyDraw {
+    pub(crate) table: Table,
+    pub(crate) key: &'static str,
+    pub(crate) values: Vec<SettingValue>,
+    /// The reason why no seed draws `values`, or any value if there are none.
+    pub(crate) never: Option<String>,
+    chance: Probability,
+    is_extreme: bool,
+    is_lossy: bool,
+    pub(crate) with: Settings,
+    /// Each of these keys must have one of its values.
+    needs: Vec<(&'static str, Vec<SettingValue>)>,
+    unless: Vec<&'static str>,
+    injects: Vec<&'static str>,
+    required_by: Vec<&'static str>,
+    favours: Vec<&'static str>,
+    moments: Vec<&'static str>,
+}
+
+/// All that a scenario needs from its protocol to draw the settings of a seed.
+#[derive(Debug)]
+pub(crate) struct Draws {
+    protocol: ProtocolSpec,
+    /// In the order in which a seed tries them.
+    of_seeds: Vec<KeyDraw>,
+    of_layouts: Vec<KeyDraw>,
+    /// False if the scenario is about certain consistency levels, as a comparison is.
+    may_change_levels: bool,
+}
+
+impl PartialEq for Draws {
+    fn eq(&self, other: &Self) -> bool {
+        self.of_seeds == other.of_seeds && self.may_change_levels == other.may_change_levels
+    }
+}
+
+impl KeyDraw {
+    fn new(key: &'static str, values: Vec<SettingValue>) -> Self {
+        KeyDraw {
+            table: Table::Protocol,
+            key,
+            values,
+            never: None,
+            chance: Probability::new(USUAL_CHANCE).expect("the chance is a probability"),
+            is_extreme: false,
+            is_lossy: false,
+            with: Settings::default(),
+            needs: Vec::new(),
+            unless: Vec::new(),
+            injects: Vec::new(),
+            required_by: Vec::new(),
+            favours: Vec::new(),
+            moments: Vec::new(),
+        }
+    }
+
+    /// Returns all keys that the draw sets if it selects `value`.
+    fn create_settings(&self, value: &SettingValue) -> Settings {
+        let mut settings = self.with.clone();
+        settings.insert_setting(self.key, value.clone());
+        settings
+    }
+
+    fn holds_in(&self, settings: &Settings) -> bool {
+        has_one_of(settings, self.key, &self.values)
+    }
+
+    fn are_needs_met(&self, settings: &Settings) -> bool {
+        let mut needs = self.needs.iter();
+        needs.all(|(key, values)| has_one_of(settings, key, values))
+    }
+
+    fn sets(&self, key: &Key) -> bool {
+        self.key == key.name || self.with.has_key(key.name)
+    }
+}
+
+fn has_one_of(settings: &Settings, key: &str, values: &[SettingValue]) -> bool {
+    settings.get(key).is_some_and(|own| values.contains(own))
+}
+
+impl Draws {
+    pub(super) fn new(protocol: &ProtocolSpec, may_change_levels: bool) -> Self {
+        let mut all = list_draws(protocol);
+        all.retain(|draw| draw.never.is_none());
+
+        let changes_nodes = |draw: &mut KeyDraw| {
+            let mut keys = protocol.section.keys.iter();
+            draw.table == Table::Protocol && keys.any(|key| key.kind.is_role() && draw.sets(key))
+        };
+        let of_layouts = all.extract_if(.., changes_nodes).collect();
+
+        // A key that each seed must change comes first, and a draw follows those that it needs.
+        let is_mandatory = |draw: &KeyDraw| {
+            let mut certain = all.iter().filter(|one| one.chance == Probability::ALWAYS);
+            certain.any(|one| (one.table, one.key) == (draw.table, draw.key))
+        };
+        let mut of_seeds = all.clone();
+        of_seeds.sort_by_cached_key(|draw| (!draw.needs.is_empty(), !is_mandatory(draw)));
+
+        Draws {
+            protocol: *protocol,
+            of_seeds,
+            of_layouts,
+            may_change_levels,
+        }
+    }
+}
+
+/// Lists the draws of all keys, and the reasons against a draw. The registry reports the invalid
+/// declarations, which the list omits.
+pub(crate) fn list_draws(protocol: &ProtocolSpec) -> Vec<KeyDraw> {
+    // The keys of a program describe the program, and are no choices of it.
+    if protocol.runs_program() {
+        return Vec::new();
+    }
+
+    let read = |table, keys: &[Key], declared: &[Variation]| -> Vec<KeyDraw> {
+        let read = |one| read_declared_draw(one, keys, protocol)?.ok();
+        let draws = declared.iter().filter_map(read);
+        draws.map(|draw| KeyDraw { table, ..draw }).collect()
+    };
+
+    let keys = protocol.section.keys;
+    let mut all = read(Table::Protocol, keys, protocol.varies);
+    if protocol.has_transactions() {
+        all.extend(read(Table::Protocol, keys, TransactionConfig::DRAWS));
+    }
+    derived::add_missing_draws(protocol, &mut all);
+
+    all.extend(read(
+        Table::Clients,
+        workload::SECTION.keys,
+        workload::DRAWS,
+    ));
+    all.extend(read(Table::Check, CHECK.keys, CheckSettings::DRAWS));
+    all
+}
+
+impl Scenario {
+    /// Lists each value of the protocol with each kind of fault that it does not tolerate.
+    pub(crate) fn list_intolerances(&self) -> Vec<(&'static str, &SettingValue, &'static str)> {
+        let mut all = Vec::new();
+        for draw in self
+            .private()
+            .draws
+            .iter()
+            .flat_map(|draws| &draws.of_seeds)
+        {
+            for value in &draw.values {
+                all.extend(draw.unless.iter().map(|kind| (draw.key, value, *kind)));
+            }
+        }
+        all
+    }
+
+    /// Lists each value that a seed can draw for the protocol, with the keys that it sets or needs.
+    pub(crate) fn list_drawable_settings(
+        &self,
+        is_wanted: &dyn Fn(&Settings) -> bool,
+    ) -> Vec<Settings> {
+        let swarm = self.swarm.as_ref();
+        let (Some(draws), Some(swarm)) = (&self.private().draws, swarm) else {
+            return Vec::new();
+        };
+
+        let mut all = Vec::new();
+        for draw in &draws.of_seeds {
+            if draw.table != Table::Protocol || !self.allows_draw(swarm, draw) {
+                continue;
+            }
+
+            for value in &draw.values {
+                let mut settings = draw.create_settings(value);
+                for (key, values) in &draw.needs {
+                    settings.insert_setting(key, values[0].clone());
+                }
+
+                if is_wanted(&settings) && self.accepts_settings(draws, &settings) {
+                    all.push(settings);
+                }
+            }
+        }
+        all
+    }
+
+    fn accepts_settings(&self, draws: &Draws, drawn: &Settings) -> bool {
+        let mut settings = self.protocol_settings.clone();
+        settings.add_missing(drawn);
+
+        let problems = (draws.protocol.validate)(&settings, &self.create_validation_context());
+        problems.iter().all(|problem| problem.has_no_effect)
+    }
+}
