@@ -156,11 +156,11 @@ settings! {
         #[draw(never = "the server derives it from its heartbeats")]
         pub(super) max_clock_skew: SimDuration = "20s", KeyKind::TIMEOUT;
         /// Time after which a master gives up a transaction. A write is then in doubt.
-        #[draw(values = ["300ms"])]
+        #[draw(values = ["300ms"], extreme = true, unless = ["slow-round-trips"])]
         pub(super) transaction_timeout: SimDuration = "1s", KeyKind::TIMEOUT;
         /// Maximum number of commands that wait for a running command of their key, as
         /// `transaction-pending-limit`. The master rejects further commands. The default is 20.
-        #[draw(values = [1, 2])]
+        #[draw(values = [1, 2], extreme = true, unless = ["slow-round-trips"])]
         pub(super) pending_limit: usize = const { 20 }, KeyKind::count(1..=1_000_000, "commands");
         /// A node compacts its journal after this many appends, plus one for each record. The
         /// default is 1,024.
@@ -224,7 +224,7 @@ settings! {
         /// Time after which a client gives up one attempt. A write is then in doubt, and a read has
         /// `max_retries` further attempts. `clients.timeout` limits all attempts together. The
         /// value must be the same on all nodes.
-        #[draw(values = ["300ms"])]
+        #[draw(values = ["300ms"], extreme = true, unless = ["slow-round-trips"])]
         pub(super) socket_timeout: SimDuration = "30s", KeyKind::TIMEOUT;
         /// Number of further attempts of a read after a `socket_timeout`, or after a refused or
         /// reset connection. The value must be the same on all nodes.

@@ -58,8 +58,22 @@ settings! {
         #[draw(
             values = ["semi-synchronous"],
             with = { ack_timeout = "500ms" },
-            favours = ["partition", "crash", "admin"],
-            moments = ["elected", "epoch-entered", "failing-over", "first-commit", "transferring"],
+            chance = 0.15,
+            favours = ["partition", "crash"],
+            moments = ["elected", "epoch-entered", "failing-over", "first-commit"],
+        )]
+        #[draw(
+            values = ["semi-synchronous"],
+            with = { ack_timeout = "500ms" },
+            chance = 0.1,
+            favours = ["partition", "admin"],
+            moments = ["transferring", "elected", "epoch-entered", "deposed"],
+        )]
+        #[draw(
+            values = ["semi-synchronous"],
+            with = { ack_timeout = "2s" },
+            chance = 0.1,
+            favours = ["partition", "replace"],
         )]
         pub form: ReplicationMode = "in-sync";
         /// How secondaries receive log entries. With `push`, the primary sends new entries to the
@@ -106,7 +120,6 @@ settings! {
         pub ack_on: AckDurability = "disk";
         /// Time that a primary waits for enough acknowledgements (`acks`) before `fallback`
         /// applies. The key `ack_timeout` applies only with `form = "semi-synchronous"`.
-        #[draw(values = ["200ms", "2s"], chance = 1, needs = { form = "semi-synchronous" })]
         pub ack_timeout: SimDuration = "10s", KeyKind::TIMEOUT;
         /// Behavior of a primary if fewer than `acks` secondaries acknowledge a write within
         /// `ack_timeout`. With `refuse`, the primary rejects new writes. With `asynchronous`, the

@@ -163,7 +163,12 @@ settings! {
         #[draw(values = ["1ms", "2ms", "10ms"], chance = 0.6)]
         pub snapshot_time_per_znode: SimDuration = "2us", KeyKind::TIMEOUT;
         /// Number of recent transactions from which a leader builds a DIFF (`commitLogCount`).
-        #[draw(values = [1, 5, 30], chance = 0.5, favours = ["stall_disk", "crash", "partition"])]
+        #[draw(
+            values = [1, 5, 30],
+            chance = 0.5,
+            favours = ["stall_disk", "crash", "partition"],
+            moments = ["truncated", "committed", "stored"],
+        )]
         pub commit_log_count: usize = 500, KeyKind::count(1..=1_000_000, "transactions");
         /// Width of the counter in a zxid. A leader that has used up the counter forces an election.
         /// Lower it to see this within a run.

@@ -243,7 +243,6 @@ const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
     "form": (values = ["asynchronous"], lossy = true, chance = 0.6);
     "form": (values = ["semi-synchronous"], with = { ack_timeout = "500ms" });
     "acks": (values = [2]);
-    "ack_timeout": (values = ["200ms", "2s"], chance = 1, needs = { form = "semi-synchronous" });
     "fallback": (values = ["asynchronous"], lossy = true, chance = 0.6);
     "follower_timeout": (
         values = ["300ms", "500ms", "1s"],
