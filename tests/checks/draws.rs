@@ -55,6 +55,17 @@ const FIXED_KEYS: [(&[&str], &str); 6] = [
     ),
 ];
 
+/// The tables of a scenario omit these defaults, so each seed without the key has them.
+const UNWRITTEN_DEFAULTS: [&str; 7] = [
+    "raft.batch_reads = false",
+    "raft.forward_writes = false",
+    "raft.new_voters = \"catch-up\"",
+    "raft.single_endpoint = false",
+    "primary-secondary.reads = \"fenced\"",
+    "arangodb.wait_for_sync = true",
+    "zookeeper-failover.reads = \"fenced\"",
+];
+
 fn read(protocol: &str, more: &str) -> Scenario {
     let text = format!("edition = 2\nprotocol = '{protocol}'\npreset = 'deep'\n{more}");
     shipped::read_as("test", &text, &[]).remove(0).scenario
@@ -136,6 +147,7 @@ fn list_wanted(protocol: &ProtocolSpec) -> BTreeSet<String> {
                 (None, _) => own.extend(facts),
             }
         }
+        own.retain(|fact| !UNWRITTEN_DEFAULTS.contains(&fact.as_str()));
         wanted.extend(own);
     }
 

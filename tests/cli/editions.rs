@@ -145,7 +145,7 @@ fn explain_shows_the_default_of_each_edition() {
             "program.await_setup",
             "true in edition 2, false in edition 1",
         ),
-        ("swarm.version", "2 in edition 2, 1 in edition 1"),
+        ("swarm.version", "3 in edition 2, 1 in edition 1"),
         ("across_restarts", "true in edition 2, false in edition 1"),
         (
             "zookeeper.release",

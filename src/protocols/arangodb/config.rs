@@ -184,7 +184,7 @@ settings! {
             timers.select_ms([1_800_000, 0, 1_800_000]), TIME_OR_ZERO;
         /// Interval at which a secondary polls its primary. ArangoDB 3.12 has no secondaries, so the
         /// default is an assumption: 1 s or 100 ms (`fast`).
-        #[draw(values = ["50ms"], needs = { timers = "fast" })]
+        #[draw(never = "only secondaries poll, and their scenario sets the interval")]
         pub(super) poll_interval: SimDuration = timers.select_ms([1_000, 1_000, 100]), TIMER;
         /// Time without a status report after which the scheduler replaces a primary, a secondary
         /// or a coordinator. This timer belongs to ArangoDB's Mesos framework, not to a version of

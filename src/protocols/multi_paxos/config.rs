@@ -287,7 +287,7 @@ const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
     "phase1_quorum": (values = [1, 2, 3, 4], chance = 0.05);
     "phase2_quorum": (values = [1, 2, 2, 3], chance = 0.05);
     "grid_rows": (values = [2, 3], chance = 0.08);
-    "first_leader": (values = [0, 1], chance = 0.1);
+    "first_leader": (values = [[0], [1]], chance = 0.1);
 };
 
 /// The frozen draws of versions 1 and 2 of the search. Version 3 keeps that for large data.

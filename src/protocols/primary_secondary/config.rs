@@ -165,24 +165,24 @@ settings! {
         /// Time without a heartbeat after which the supervisors replace a primary (ArangoDB's
         /// supervision-grace-period). The leading supervisor measures `grace` with its own clock.
         #[draw(
-            values = ["1000ms"],
+            values = ["1s"],
             chance = 0.3,
             with = {
                 heartbeat_interval = "300ms",
                 supervision_interval = "100ms",
                 ok_threshold = "400ms",
-                first_grace = "2000ms",
+                first_grace = "2s",
                 supervisor_timeout_min = "400ms",
                 supervisor_timeout_max = "600ms",
             },
         )]
         #[draw(
-            values = ["2000ms"],
+            values = ["2s"],
             chance = 0.3,
             with = {
                 heartbeat_interval = "200ms",
                 supervision_interval = "300ms",
-                ok_threshold = "1000ms",
+                ok_threshold = "1s",
                 first_grace = "3000ms",
                 supervisor_timeout_min = "300ms",
                 supervisor_timeout_max = "600ms",
@@ -195,7 +195,7 @@ settings! {
                 heartbeat_interval = "50ms",
                 supervision_interval = "50ms",
                 ok_threshold = "300ms",
-                first_grace = "1000ms",
+                first_grace = "1s",
                 supervisor_timeout_min = "250ms",
                 supervisor_timeout_max = "600ms",
             },

@@ -365,7 +365,7 @@ pub(super) const DRAWS: &[Variation] = concat_slices![
 ];
 
 const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
-    "first_leader": (values = [0, 1], chance = 0.1);
+    "first_leader": (values = [[0], [1]], chance = 0.1);
     "election_timeout_ratio": (never = "it is another way to set `election_timeout_max`");
 };
 

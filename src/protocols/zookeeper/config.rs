@@ -430,7 +430,7 @@ impl Config {
 pub(super) const DRAWS: &[Variation] = concat_slices![Config::DRAWS, DRAWS_OF_OTHER_KEYS];
 
 const DRAWS_OF_OTHER_KEYS: &[Variation] = draws! {
-    "first_leader": (values = [0, 1], chance = 0.1);
+    "first_leader": (values = [[0], [1]], chance = 0.1);
 };
 
 /// The frozen draws of versions 1 and 2 of the search.
