@@ -82,7 +82,7 @@ fn key_overrides_the_default_of_the_edition() {
 }
 
 #[test]
-fn edition_2_has_version_2_of_the_search() {
+fn edition_2_has_version_3_of_the_search() {
     let text = "protocol = 'raft'\npreset = 'hell'\n";
     let explicit = read(&format!("{text}swarm.version = 3"));
     let newest = read_in(2, text);
