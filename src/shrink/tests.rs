@@ -325,10 +325,10 @@ fn stall_without_a_control_keeps_all_protocol_settings() {
          clients.count = 1\n\
          liveness.within = '100ms'\n\
          faults = [{ kind = 'crash', target = 'all', at = '1s', for = '1ms' }]\n\
-         raft.max_entries = 63";
+         raft.max_sessions = 63";
     let shrunk = shrink_first_failure(text, u64::MAX, 0.0);
     assert!(
-        shrunk.text.contains("\"liveness\"") && shrunk.text.contains("max_entries = 63"),
+        shrunk.text.contains("\"liveness\"") && shrunk.text.contains("max_sessions = 63"),
         "{}",
         shrunk.text
     );
