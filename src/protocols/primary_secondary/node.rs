@@ -384,7 +384,7 @@ impl<R: DataNode, G: SupervisorProtocol> Process for PrimarySecondary<R, G> {
         match &self.role {
             NodeRole::Replica(replica) => replica.describe_state(state),
             NodeRole::Supervisor { group, .. } if state.checks_rules() => {
-                group.describe_state(state)
+                group.describe_state(state);
             }
             NodeRole::Supervisor { .. } => {}
         }
