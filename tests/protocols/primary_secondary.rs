@@ -358,3 +358,12 @@ fn asynchronous_failover_loses_only_writes_within_the_lag() {
 
     assert!(total_lost > 40, "{total_lost}");
 }
+
+#[test]
+fn secondary_that_discards_acknowledged_entries_catches_up() {
+    let scenario = parse_scenario(&crate::support::read_file("tests/cases/discarded-log.toml"));
+    let outcome = registry::run(&scenario, scenario.forked_seed().seed, &mut ());
+
+    assert_eq!(outcome.violation(), None);
+    assert_eq!(outcome.verdict, Verdict::Valid);
+}

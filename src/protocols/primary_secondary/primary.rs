@@ -489,6 +489,7 @@ impl<M: StateMachine> Replica<M> {
         let last = self.log.last_position().index;
         let is_outdated =
             epoch != self.epoch && !self.config.bugs.has_bug(Bug::CountsOldAcknowledgements);
+        let can_lose_writes = self.can_lose_writes();
         let Role::Primary(primary) = &mut self.role else {
             return;
         };
@@ -517,6 +518,16 @@ impl<M: StateMachine> Replica<M> {
 
         // Without fencing, another primary can replace entries that the secondary has acknowledged.
         if !self.appointment.is_fenced && matches!(result, AppendResult::Conflict { .. }) {
+            progress.matched = 0;
+        }
+
+        // If its snapshot conflicts with a later entry, a secondary discards all its data, and with
+        // it the entries that it has acknowledged.
+        let of_empty_log = AppendResult::Conflict {
+            prev: progress.matched,
+            at_most: Position::default(),
+        };
+        if can_lose_writes && result == of_empty_log {
             progress.matched = 0;
         }
 
