@@ -570,9 +570,9 @@ fn only_settings_of_a_server_can_differ_between_nodes() {
         .collect();
     assert_eq!(
         keys.join(" "),
-        "heartbeat_interval heartbeat_timeout max_clock_skew transaction_timeout commit_to_device \
-         flush_interval migrate_threads migrate_max_incoming migrate_fill_delay migrate_sleep \
-         migrate_rate"
+        "heartbeat_interval heartbeat_timeout max_clock_skew transaction_timeout pending_limit \
+         compaction_appends commit_to_device flush_interval migrate_threads migrate_max_incoming \
+         migrate_fill_delay migrate_sleep migrate_rate"
     );
 }
 
@@ -1125,4 +1125,21 @@ fn quiesce_undo_may_lose_an_asynchronous_write() {
 #[test]
 fn removed_node_is_no_present_roster_replica() {
     run_valid(&shipped::scenario("swarm/aerospike-operations", &[]), 0xaf5);
+}
+
+/// A real client sends a read once. The model repeats it in place of TCP, and the master executes only
+/// a repetition that has crossed its response.
+#[test]
+fn repeated_reads_do_not_pile_up_at_a_hot_key() {
+    let count_operations = |retry: &str| {
+        let text = format!(
+            "duration = '4s'\nnetwork.latency = '5ms'\n\
+             clients = {{ count = 8, keys = 1, think = '1ms', retry = '{retry}' }}"
+        );
+        let outcome = registry::run(&parse(&text).unwrap(), Seed(1), &mut ());
+        outcome.operations.total()
+    };
+
+    let [eager, patient] = ["25ms", "900ms"].map(count_operations);
+    assert!(4 * eager >= 3 * patient, "{eager} and {patient}");
 }

@@ -92,6 +92,8 @@ impl Aerospike {
         }
 
         match self.transactions.get_mut(&key) {
+            // The client repeats a read only in place of TCP, which would drop this duplicate.
+            Some(running) if running.request == request || running.queue.contains(&request) => {}
             Some(running) if running.queue.len() >= self.config.pending_limit => {
                 reject(request, Rejection::KeyBusy, ctx);
             }
