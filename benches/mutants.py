@@ -102,7 +102,7 @@ MAX_MEMORY_BYTES = 8 << 30
 GRACE_SECONDS = 15
 USAGE_ERROR = 2
 IDENTITY = ["file", "function", "code", "change", "occurrence"]
-RESULTS = ["result", "check", "seeds", "changed_runs", "cpu_seconds", "worse_costs"]
+RESULTS = ["result", "check", "seeds", "changed_runs", "cpu_seconds", "worse_costs", "counters"]
 
 
 @dataclass
@@ -125,11 +125,11 @@ class Run:
 
 @dataclass
 class Search:
-    """`worse_costs` is None if the sweep has not finished a comparison with a baseline."""
+    """`baseline` is None if the sweep has not finished a comparison with a baseline."""
 
     runs: list[Run]
     is_reached: bool
-    worse_costs: str | None
+    baseline: dict[str, Any] | None
     cpu_seconds: float
 
 
@@ -234,16 +234,20 @@ def read_run(run: dict[str, Any]) -> Run:
     return Run(run["digest"], next(violated, ""), next(endless, ""))
 
 
-def list_worse_costs(baseline: dict[str, Any]) -> str:
+def list_changes_of_costs(baseline: dict[str, Any] | None) -> list[str]:
+    """Returns the cells of the worse costs, and of the changed counters."""
+    if baseline is None:
+        return ["", ""]
     if baseline["result"] == "too-few-seeds":
-        return "too few seeds"
+        return ["too few seeds", ""]
 
-    worse = []
-    for cost in baseline["costs"]:
-        if cost["result"] == "worse":
-            change = "from 0" if cost["change"] is None else f"{cost['change']:+.0%}"
-            worse.append(f"{cost['name']} {change}")
-    return "; ".join(worse) or "none"
+    def describe(cost: dict[str, Any]) -> str:
+        change = "from 0" if cost["change"] is None else f"{cost['change']:+.1%}"
+        return f"{cost['name']} {change}"
+
+    worse = [cost for cost in baseline["costs"] if cost["result"] == "worse"]
+    lists = [worse, baseline["changed_counters"]]
+    return ["; ".join(map(describe, costs)) or "none" for costs in lists]
 
 
 def interrupt_at_limit(pid: int, limit: int, has_ended: threading.Event) -> None:
@@ -278,14 +282,14 @@ def search(binary: Path, folder: str, number: int, limit: int, arguments: list[s
         timer.start()
 
         runs = []
-        worse_costs = None
+        baseline = None
         for line in process.stdout or []:
             if not line.endswith("\n"):
                 break
 
             result = json.loads(line)
             if "baseline" in result:
-                worse_costs = list_worse_costs(result["baseline"])
+                baseline = result["baseline"]
                 continue
 
             runs.append(read_run(result))
@@ -301,7 +305,7 @@ def search(binary: Path, folder: str, number: int, limit: int, arguments: list[s
             sys.exit(errors.read())
 
         is_reached = Path(work, "reached").exists()
-        return Search(runs, is_reached, worse_costs, usage.ru_utime + usage.ru_stime)
+        return Search(runs, is_reached, baseline, usage.ru_utime + usage.ru_stime)
 
 
 def judge(mutated: Search, original: Search) -> list[str]:
@@ -314,14 +318,15 @@ def judge(mutated: Search, original: Search) -> list[str]:
         result = "found"
     elif last.endless_handler:
         result = "hangs"
-    elif mutated.worse_costs is None:
+    elif mutated.baseline is None:
         # For example, a stack overflow has ended the process.
         result = "aborts"
     else:
         result = "survives"
 
     figures = [str(len(mutated.runs)), str(changed), f"{mutated.cpu_seconds:.1f}"]
-    return [result, last.check or last.endless_handler, *figures, mutated.worse_costs or ""]
+    costs = list_changes_of_costs(mutated.baseline)
+    return [result, last.check or last.endless_handler, *figures, *costs]
 
 
 def draw(options: argparse.Namespace) -> Iterator[list[str]]:
@@ -365,7 +370,8 @@ def run(options: argparse.Namespace) -> Iterator[list[str]]:
 
     def measure(number: int) -> list[str]:
         folder = folders[number]
-        mutated = search(binary, folder, number, options.limit, [*version, "--baseline", baseline])
+        arguments = [*version, "--baseline", baseline, "--bound", "0"]
+        mutated = search(binary, folder, number, options.limit, arguments)
         return [*mutations[number].identity, *judge(mutated, originals[folder])]
 
     with tempfile.TemporaryDirectory() as baseline, ThreadPoolExecutor(options.jobs) as pool:

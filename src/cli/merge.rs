@@ -189,6 +189,10 @@ fn merge_shards_of_sweep(
         sweep.missing_shards = missing;
     }
 
+    for counts in shards.iter().flat_map(|shard| &shard.pairs) {
+        sweep.pairs.add_counts(counts);
+    }
+
     let regressions = list_regressions_without_row(shards)
         .into_iter()
         .map(|record| (record, true));

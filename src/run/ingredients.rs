@@ -1,20 +1,25 @@
 //! What came together in a run: the features of the protocol, and the faults that had an effect.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::fmt;
+
+use serde::{Deserialize, Serialize};
 
 use super::Outcome;
 use crate::base::keys::{Moment, SettingValue};
 use crate::faults::KINDS;
 use crate::scenario::Scenario;
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+/// Shards store this type.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
 pub(crate) enum Ingredient {
     /// A key of the protocol with its word or flag. All numbers of a key are one feature.
-    Feature(&'static str, Option<String>),
+    Feature(Cow<'static, str>, Option<String>),
     /// A critical moment at which a fault had an effect.
     Moment(String),
-    Fault(&'static str),
+    Fault(Cow<'static, str>),
 }
 
 #[derive(Clone, Default, Debug)]
@@ -27,7 +32,7 @@ pub(crate) struct Ingredients {
 impl Ingredient {
     pub(crate) fn of_setting(key: &'static str, value: &SettingValue) -> Self {
         let is_word = matches!(value, SettingValue::Bool(_) | SettingValue::Text(_));
-        Ingredient::Feature(key, is_word.then(|| value.to_string()))
+        Ingredient::Feature(key.into(), is_word.then(|| value.to_string()))
     }
 
     pub(crate) fn kind(&self) -> &'static str {
@@ -64,7 +69,7 @@ impl Ingredients {
                 .faults()
                 .any(|(name, hits)| Some(name) == counter && hits > 0)
             {
-                found.all.insert(Ingredient::Fault(kind.name));
+                found.all.insert(Ingredient::Fault(kind.name.into()));
             }
         }
 
@@ -95,11 +100,11 @@ impl Ingredients {
     }
 
     fn add_fault(&mut self, kind: &'static str, moment: Option<&str>) {
-        self.all.insert(Ingredient::Fault(kind));
+        self.all.insert(Ingredient::Fault(kind.into()));
 
         if let Some(moment) = moment.map(|name| Ingredient::Moment(name.to_owned())) {
             self.all.insert(moment.clone());
-            self.aimed.insert((moment, Ingredient::Fault(kind)));
+            self.aimed.insert((moment, Ingredient::Fault(kind.into())));
         }
     }
 }

@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
+use serde::{Deserialize, Serialize};
+
 use crate::faults::list_schedulable_fault_kinds;
 use crate::report::csv_writer::CsvWriter;
 use crate::run::{Ingredient, Ingredients};
@@ -34,6 +36,28 @@ pub(crate) struct PairCoverage {
     intolerances: BTreeSet<(Ingredient, Ingredient)>,
 }
 
+/// The counts of a [`PairCoverage`], as a shard stores them.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PairCounts {
+    runs: u64,
+    ingredients: Vec<(Ingredient, u64)>,
+    /// Two indices into `ingredients`, and the runs that had both.
+    pairs: Vec<(usize, usize, u64)>,
+}
+
+impl PairCounts {
+    pub(super) fn parse(json: &str) -> Option<Self> {
+        let counts: PairCounts = serde_json::from_str(json).ok()?;
+        let is_known = |index: usize| index < counts.ingredients.len();
+
+        let are_known = counts
+            .pairs
+            .iter()
+            .all(|&(first, second, _)| is_known(first) && is_known(second));
+        are_known.then_some(counts)
+    }
+}
+
 struct Pair<'a> {
     first: &'a Ingredient,
     second: &'a Ingredient,
@@ -49,7 +73,10 @@ impl PairCoverage {
 
         for variant in scenario.list_variants().chain([scenario]) {
             for (key, value, fault) in variant.list_intolerances() {
-                let pair = (Ingredient::of_setting(key, value), Ingredient::Fault(fault));
+                let pair = (
+                    Ingredient::of_setting(key, value),
+                    Ingredient::Fault(fault.into()),
+                );
                 coverage.intolerances.insert(pair);
             }
         }
@@ -66,25 +93,58 @@ impl PairCoverage {
         // Features come first in the order of ingredients.
         let mut features = Vec::new();
         for ingredient in &run.all {
-            let unused = self.ingredients.len();
-            let (number, runs) = self
-                .ingredients
-                .entry(ingredient.clone())
-                .or_insert((unused, 0));
-            *runs += 1;
+            let number = self.add_ingredient(ingredient, 1);
 
             if let Ingredient::Feature(..) = ingredient {
-                features.push(*number);
+                features.push(number);
                 continue;
             }
             for feature in &features {
-                *self.pairs.entry((*feature, *number)).or_default() += 1;
+                *self.pairs.entry((*feature, number)).or_default() += 1;
             }
         }
 
         for (moment, fault) in &run.aimed {
             let numbers = (self.ingredients[moment].0, self.ingredients[fault].0);
             *self.pairs.entry(numbers).or_default() += 1;
+        }
+    }
+
+    pub(crate) fn add_counts(&mut self, counts: &PairCounts) {
+        self.runs += counts.runs;
+
+        let mut numbers = Vec::new();
+        for (ingredient, runs) in &counts.ingredients {
+            numbers.push(self.add_ingredient(ingredient, *runs));
+        }
+
+        for &(first, second, runs) in &counts.pairs {
+            let pair = (numbers[first], numbers[second]);
+            *self.pairs.entry(pair).or_default() += runs;
+        }
+    }
+
+    /// Returns the number of `ingredient`.
+    fn add_ingredient(&mut self, ingredient: &Ingredient, runs: u64) -> usize {
+        let unused = self.ingredients.len();
+        let entry = self.ingredients.entry(ingredient.clone());
+        let (number, known_runs) = entry.or_insert((unused, 0));
+
+        *known_runs += runs;
+        *number
+    }
+
+    pub(super) fn copy_counts(&self) -> PairCounts {
+        let mut by_number = BTreeMap::new();
+        for (ingredient, &(number, runs)) in &self.ingredients {
+            by_number.insert(number, (ingredient.clone(), runs));
+        }
+
+        let pairs = self.pairs.iter();
+        PairCounts {
+            runs: self.runs,
+            ingredients: by_number.into_values().collect(),
+            pairs: pairs.map(|(pair, runs)| (pair.0, pair.1, *runs)).collect(),
         }
     }
 
@@ -144,7 +204,7 @@ impl PairCoverage {
         // A fault that only has a probability, such as `loss`, never waits for a moment.
         let is_scheduled = |fault: &Ingredient| {
             let mut kinds = list_schedulable_fault_kinds();
-            kinds.any(|kind| *fault == Ingredient::Fault(kind.name))
+            kinds.any(|kind| *fault == Ingredient::Fault(kind.name.into()))
         };
 
         let mut all = Vec::new();

@@ -1,20 +1,23 @@
-//! A shard is saved in `results/<scenario>/shards/K-of-N.shard`. A shard file has four parts:
+//! A shard is saved in `results/<scenario>/shards/K-of-N.shard`. A shard file has five parts:
 //!
 //! 1. The file header describes the sweep. Each line of the header has a name and a value.
 //! 2. The table heading has the names of the columns.
 //! 3. The table has a row for each finished seed. In shard 0, a marked row for each regression seed
 //!    comes first.
-//! 4. The last line has the number of unmarked rows and a checksum.
+//! 4. If the sweep counts pairs, a marked line has the counts.
+//! 5. The last line has the number of unmarked rows and a checksum.
 
 use std::fs;
 use std::hash::Hasher;
 use std::path::Path;
 
-use super::{Record, SeedRange, Shard};
+use super::pairs::PairCounts;
+use super::{PairCoverage, Record, SeedRange, Shard};
 use crate::base::{DIGEST_SCHEME, Digest, Seed};
 use crate::scenario::Scenario;
 
 const REGRESSION_MARK: &str = "regression ";
+const PAIRS_MARK: &str = "pairs ";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ShardHeader {
@@ -137,11 +140,17 @@ pub(crate) struct ShardFile {
     /// The runs of the seeds in the regressions file.
     pub(crate) regressions: Vec<Record>,
     pub(crate) expected_records: u64,
+    pub(crate) pairs: Option<PairCounts>,
 }
 
 impl ShardFile {
     pub(crate) fn format_regression_row(record: &Record) -> String {
         format!("{REGRESSION_MARK}{}", record.row())
+    }
+
+    pub(crate) fn format_pairs(pairs: &PairCoverage) -> String {
+        let counts = serde_json::to_string(&pairs.copy_counts());
+        PAIRS_MARK.to_owned() + &counts.expect("the counts have only lists, texts and numbers")
     }
 
     /// `checksum` covers all earlier lines, without their line breaks.
@@ -175,6 +184,9 @@ impl ShardFile {
         let records = lines.parse_rows(&lines.rows).map_err(damaged)?;
         let regressions = lines.parse_rows(&lines.regressions).map_err(damaged)?;
 
+        let parse_pairs = |json| PairCounts::parse(json).ok_or("its pairs are invalid");
+        let pairs = lines.pairs.map(parse_pairs).transpose().map_err(damaged)?;
+
         // An incomplete shard has the first of its seeds.
         let own = seeds.select_seeds_of_shard(shard, header.is_guided);
         let expected_seeds = (0..own.count)
@@ -193,6 +205,7 @@ impl ShardFile {
             records,
             regressions,
             expected_records: own.count,
+            pairs,
         })
     }
 
@@ -207,6 +220,7 @@ struct ShardLines<'a> {
     /// The rows of regression seeds, without their mark.
     regressions: Vec<&'a str>,
     rows: Vec<&'a str>,
+    pairs: Option<&'a str>,
     /// Completes each row of an earlier release.
     missing_cells: String,
 }
@@ -230,7 +244,8 @@ impl<'a> ShardLines<'a> {
             .iter()
             .map_while(|row| row.strip_prefix(REGRESSION_MARK))
             .collect();
-        let rows = table[regressions.len()..].to_vec();
+        let mut rows = table[regressions.len()..].to_vec();
+        let pairs = rows.pop_if(|line| line.starts_with(PAIRS_MARK));
 
         let mut digest = Digest::new();
         for line in &lines {
@@ -244,6 +259,7 @@ impl<'a> ShardLines<'a> {
             header: lines[..heading].to_vec(),
             regressions,
             rows,
+            pairs: pairs.map(|line| &line[PAIRS_MARK.len()..]),
             missing_cells,
         })
     }

@@ -41,6 +41,7 @@ mod shrink;
 mod sweep;
 mod sweep_baseline;
 mod sweep_files;
+mod sweep_pairs;
 mod terminal;
 mod timeline;
 mod transactions;

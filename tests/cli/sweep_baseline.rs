@@ -75,6 +75,34 @@ fn perturbed_runs_raise_no_alarm() {
 }
 
 #[test]
+fn changed_counter_of_the_protocol_is_named() {
+    let folder = Folder::new("sweep-baseline-counters");
+    folder.write(
+        "commit.toml",
+        "protocol = 'two-phase-commit'\nduration = '1s'\nclients.think = '20ms'",
+    );
+    let sweep = "sweep commit.toml --seeds 0..24";
+    folder.atropos(&format!("{sweep} --out before")).with(0);
+
+    let list_changes = |set: &str| {
+        let ended = folder.atropos(&format!("{sweep} --set {set} --baseline before --json"));
+        let last: Value = serde_json::from_str(ended.out.lines().last().unwrap()).unwrap();
+        last["baseline"]["changed_counters"]
+            .as_array()
+            .unwrap()
+            .clone()
+    };
+
+    assert!(list_changes("clients.think=20ms").is_empty());
+
+    let changes = list_changes("clients.think=200ms");
+    let is_of_writes = |counter: &&Value| counter["name"] == "participant_forced_writes";
+    let writes = changes.iter().find(is_of_writes).unwrap();
+    assert_eq!(writes["lower_seeds"], 24);
+    assert!(writes["change"].as_f64().unwrap() < -0.5);
+}
+
+#[test]
 fn few_common_seeds_are_inconclusive() {
     let changes = compare(&create_baseline(), "sweep small.toml --seeds 20..30", 3);
     assert_eq!(changes["result"], "too-few-seeds");

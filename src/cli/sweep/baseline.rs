@@ -16,6 +16,7 @@ use crate::cli::Result;
 use crate::cli::results_folder::SHARDS;
 use crate::cli::run_options::{SeedRange, parse_percentage};
 use crate::report::csv_writer::decode_row;
+use crate::report::figures::name_counter_column;
 use crate::scenario::Scenario;
 use crate::sweep::Record;
 
@@ -32,10 +33,18 @@ pub(in crate::cli) struct BaselineOptions {
 }
 
 pub(in crate::cli) struct Baseline {
-    /// The costs of each run have the order of [`COSTS`].
-    pub(super) runs: BTreeMap<ForkedSeed, Vec<Option<f64>>>,
+    pub(super) runs: BTreeMap<ForkedSeed, EarlierRun>,
+    /// The names of the protocol's counters.
+    pub(super) counters: Vec<String>,
     pub(super) bound: f64,
     pub(super) has_other_settings: bool,
+}
+
+pub(super) struct EarlierRun {
+    /// In the order of [`COSTS`].
+    pub(super) costs: Vec<Option<f64>>,
+    /// In the order of [`Baseline::counters`].
+    pub(super) counters: Vec<Option<u64>>,
 }
 
 /// The fields of `sweep.json` that every release writes.
@@ -98,17 +107,21 @@ impl Baseline {
         let mut runs = BTreeMap::new();
         let mut version = None;
         let table = summary.with_extension("csv");
-        let add_run = |record: Record| {
+        let add_run = |record: Record, counters| {
             version = record.forked_seed().version();
-            if contains(seeds, record.seed.0) {
-                runs.extend(read_costs(&record).map(|costs| (record.forked_seed(), costs)));
+            if contains(seeds, record.seed.0)
+                && let Some(costs) = read_costs(&record)
+            {
+                runs.insert(record.forked_seed(), EarlierRun { costs, counters });
             }
         };
-        read_table(&table, range, add_run).map_err(|why| describe_damage(&table, why))?;
+        let counters =
+            read_table(&table, range, add_run).map_err(|why| describe_damage(&table, why))?;
         check_version(version, scenario)?;
 
         Ok(Baseline {
             runs,
+            counters,
             bound,
             has_other_settings: !scenario
                 .list_fingerprints_of_sweeps()
@@ -173,18 +186,36 @@ fn contains(range: SeedRange, seed: u64) -> bool {
         .is_some_and(|index| index < range.count)
 }
 
-/// The table must have exactly one row for each of `seeds`.
-fn read_table(path: &Path, seeds: SeedRange, mut add_run: impl FnMut(Record)) -> io::Result<()> {
-    let count_cells = |line: &str| decode_row(line).map(|cells| cells.len());
+/// The table must have exactly one row for each of `seeds`. Returns the names of the protocol's
+/// counters, whose values `add_run` receives.
+fn read_table(
+    path: &Path,
+    seeds: SeedRange,
+    mut add_run: impl FnMut(Record, Vec<Option<u64>>),
+) -> io::Result<Vec<String>> {
     let mut lines = BufReader::new(File::open(path)?).lines();
-    let columns = count_cells(&lines.next().transpose()?.unwrap_or_default());
+    let heading = lines.next().transpose()?.unwrap_or_default();
+    let columns = decode_row(&heading).unwrap_or_default();
+
+    let prefix = name_counter_column("");
+    let mut counters = Vec::new();
+    let mut places = Vec::new();
+    for (place, column) in columns.iter().enumerate() {
+        if let Some(name) = column.strip_prefix(prefix.as_str()) {
+            counters.push(name.to_owned());
+            places.push(place);
+        }
+    }
 
     for index in 0..seeds.count {
         let seed = seeds.seed(index);
         let line = lines.next().transpose()?.unwrap_or_default();
 
-        match Record::parse(&line) {
-            Some(record) if record.seed == seed && count_cells(&line) == columns => add_run(record),
+        match Record::parse(&line).zip(decode_row(&line)) {
+            Some((record, cells)) if record.seed == seed && cells.len() == columns.len() => {
+                let values = places.iter().map(|&place| cells[place].parse().ok());
+                add_run(record, values.collect());
+            }
             _ => {
                 let message = format!("expected the row of seed {seed} in line {}", index + 2);
                 return Err(io::Error::other(message));
@@ -194,7 +225,7 @@ fn read_table(path: &Path, seeds: SeedRange, mut add_run: impl FnMut(Record)) ->
 
     match lines.next() {
         Some(_) => Err(io::Error::other("it has more seeds than its summary")),
-        None => Ok(()),
+        None => Ok(counters),
     }
 }
 

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::baseline::{Baseline, read_costs};
 use super::costs::{COSTS, Cost};
+use super::counter_changes::{CounterChange, CounterComparison};
 use crate::base::{ForkedSeed, pluralize};
 use crate::cli::ExitCode;
 use crate::compare::statistics::calculate_sign_test;
@@ -15,7 +16,7 @@ use crate::report::wrap::wrap_text;
 use crate::sweep::Record;
 
 /// The highest chance that a harmless change raises an alarm for any of the costs.
-const FALSE_ALARM_RATE: f64 = 0.001;
+pub(super) const FALSE_ALARM_RATE: f64 = 0.001;
 /// With fewer seeds, the test could hardly find a cost that is worse in all of them.
 const MIN_SEEDS: u64 = 20;
 
@@ -24,6 +25,31 @@ pub(super) struct CostComparison<'a> {
     seeds: u64,
     /// In the order of [`COSTS`].
     tallies: Vec<CostTally>,
+    counters: CounterComparison<'a>,
+}
+
+/// Compares the sums over the seeds that differ. Each pair is scaled to add up to 1, because the
+/// settings of one seed can make it a thousand times as expensive as the others.
+#[derive(Clone, Default)]
+pub(super) struct RelativeChange {
+    before: f64,
+    after: f64,
+}
+
+impl RelativeChange {
+    pub(super) fn add_pair(&mut self, before: f64, after: f64) {
+        self.before += before / (before + after);
+        self.after += after / (before + after);
+    }
+
+    /// The change is infinite for a rise from 0.
+    pub(super) fn calculate(&self) -> f64 {
+        if self.before == self.after {
+            0.0
+        } else {
+            self.after / self.before - 1.0
+        }
+    }
 }
 
 /// Each pair has the value of the baseline first.
@@ -36,9 +62,7 @@ struct CostTally {
     worse_seeds: u64,
     better_seeds: u64,
     sums: [f64; 2],
-    /// The sums of the seeds that differ. Each pair is scaled to add up to 1, because the settings
-    /// of one seed can make it a thousand times as expensive as the others.
-    scaled_sums: [f64; 2],
+    change: RelativeChange,
     example: Option<Example>,
 }
 
@@ -52,6 +76,7 @@ pub(super) struct CostChanges {
     not_compared: Vec<&'static str>,
     /// The costs with the strongest evidence of a regression come first.
     costs: Vec<CostChange>,
+    changed_counters: Vec<CounterChange>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -103,7 +128,7 @@ fn serialize_seed<S: serde::Serializer>(seed: &ForkedSeed, to: S) -> Result<S::O
 impl<'a> CostComparison<'a> {
     pub(super) fn new(baseline: &'a Baseline) -> Self {
         let create_tally = |index: usize| {
-            let values = baseline.runs.values().filter_map(|costs| costs[index]);
+            let values = baseline.runs.values().filter_map(|run| run.costs[index]);
             let count = values.clone().count();
 
             CostTally {
@@ -116,16 +141,20 @@ impl<'a> CostComparison<'a> {
             baseline,
             seeds: 0,
             tallies: (0..COSTS.len()).map(create_tally).collect(),
+            counters: CounterComparison::new(&baseline.counters),
         }
     }
 
     pub(super) fn add_run(&mut self, record: &Record) {
         let seed = record.forked_seed();
-        let Some((before, after)) = self.baseline.runs.get(&seed).zip(read_costs(record)) else {
+        let Some((earlier, after)) = self.baseline.runs.get(&seed).zip(read_costs(record)) else {
             return;
         };
 
         self.seeds += 1;
+        self.counters.add_run(&earlier.counters, record);
+
+        let before = &earlier.costs;
         for (index, tally) in self.tallies.iter_mut().enumerate() {
             tally.is_reported |= before[index].or(after[index]).is_some();
             if let Some(pair) = before[index].zip(after[index]) {
@@ -168,6 +197,7 @@ impl<'a> CostComparison<'a> {
             other_settings: self.baseline.has_other_settings,
             not_compared,
             costs,
+            changed_counters: self.counters.list_changes(bound),
         }
     }
 }
@@ -181,8 +211,7 @@ impl CostTally {
             return;
         }
 
-        self.scaled_sums[0] += before / (before + after);
-        self.scaled_sums[1] += after / (before + after);
+        self.change.add_pair(before, after);
 
         let worsening = (after - before) * cost.better.find_worse_sign();
         if worsening < 0.0 {
@@ -212,12 +241,7 @@ impl CostTally {
         let test = |more, fewer| (calculate_sign_test(more, fewer) * tests as f64).min(1.0);
         let p_value = test(self.worse_seeds, self.better_seeds);
 
-        let [before, after] = self.scaled_sums;
-        let change = if before == after {
-            0.0
-        } else {
-            after / before - 1.0
-        };
+        let change = self.change.calculate();
         let exceeds_bound = change * cost.better.find_worse_sign() > bound;
 
         let result = if p_value <= FALSE_ALARM_RATE && exceeds_bound {
@@ -323,7 +347,7 @@ impl CostChanges {
         for cost in self.list_costs(CostResult::Worse) {
             let example = cost.example.as_ref().map(|one| one.seed.to_string());
             let cells = [
-                cost.format_change(),
+                format_change(cost.change),
                 cost.worse_seeds.to_string(),
                 cost.better_seeds.to_string(),
                 example.unwrap_or_default(),
@@ -338,9 +362,14 @@ impl CostChanges {
         let describe = |result| -> Vec<String> {
             let costs = self.list_costs(result);
             costs
-                .map(|cost| format!("{} {}", cost.name, cost.format_change()))
+                .map(|cost| format!("{} {}", cost.name, format_change(cost.change)))
                 .collect()
         };
+
+        let counters = self.changed_counters.iter();
+        let counters: Vec<String> = counters
+            .map(|counter| format!("{} {}", counter.name, format_change(counter.change)))
+            .collect();
 
         let mut notes = Vec::new();
         for (label, list) in [
@@ -349,6 +378,7 @@ impl CostChanges {
                 describe(CostResult::WithinBound).join(", "),
             ),
             ("better", describe(CostResult::Better).join(", ")),
+            ("changed counters of the protocol", counters.join(", ")),
             (
                 "reported by only one of the sweeps",
                 self.not_compared.join(", "),
@@ -370,12 +400,10 @@ impl CostChanges {
     }
 }
 
-impl CostChange {
-    fn format_change(&self) -> String {
-        if self.change.is_finite() {
-            format!("{:+.1} %", 100.0 * self.change)
-        } else {
-            "from 0".to_owned()
-        }
+fn format_change(change: f64) -> String {
+    if change.is_finite() {
+        format!("{:+.1} %", 100.0 * change)
+    } else {
+        "from 0".to_owned()
     }
 }

@@ -1,7 +1,7 @@
 //! The costs of a run that `--baseline` compares. All of them follow from its row in `sweep.csv`.
 //!
-//! A new figure with `is_compared` is a cost too. The counters of a protocol are none, because they
-//! do not say which direction is better.
+//! A new figure with `is_compared` is a cost too. `counter_changes` compares the counters of a
+//! protocol.
 
 use std::sync::LazyLock;
 

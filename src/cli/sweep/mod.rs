@@ -3,6 +3,7 @@
 mod baseline;
 mod cost_changes;
 mod costs;
+mod counter_changes;
 mod first_failures;
 mod progress;
 mod table;

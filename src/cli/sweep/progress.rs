@@ -63,8 +63,7 @@ pub(crate) struct ScenarioSweep<'a> {
     /// The warnings of the scenario, and each mistake in the protocol that a run has shown.
     pub(super) warnings: Vec<LocatedError>,
     pub(super) caveats: CaveatTally,
-    /// Shards do not store the pairs, so `atropos merge` has none.
-    pub(super) pairs: PairCoverage,
+    pub(crate) pairs: PairCoverage,
     levels_of_losses: LevelsOfLosses,
     /// Counts the runs that have a row in the table.
     seeds: SeedCounts,

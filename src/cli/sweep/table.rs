@@ -147,6 +147,9 @@ impl SweepTable {
         pairs: &PairCoverage,
     ) -> Result<SavedSweep, FileError> {
         if let Some((header, count)) = self.shard.take() {
+            if !pairs.is_empty() {
+                self.write_table_line(&ShardFile::format_pairs(pairs))?;
+            }
             return self.save_shard_results(&header, count);
         }
 

@@ -132,8 +132,13 @@ impl<'a> Session<'a> {
 
         let rows = parse_rows(&self.read("first/sweep.csv"));
         assert_eq!(rows.len(), by_seed.len());
-        for (row, recount) in rows.iter().zip(&by_seed) {
-            self.audit.compare_row(row, recount);
+        for (mut row, recount) in rows.into_iter().zip(&by_seed) {
+            // In a comparison, these names belong to latencies that omit the warm-up.
+            for statistic in ["p50", "p99"] {
+                let cell = row.remove(&format!("latency_{statistic}_ms")).unwrap();
+                row.insert(format!("latency_ms_{statistic}"), cell);
+            }
+            self.audit.compare_row(&row, recount);
         }
 
         let brief = self.atropos(&command);

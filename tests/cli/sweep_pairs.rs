@@ -1,0 +1,50 @@
+//! A sweep counts the pairs of a feature, a moment and a fault that have met.
+
+use atropos::prelude::*;
+use atropos::run::create_scenario_for_seed;
+
+use crate::folder::Folder;
+
+const SCENARIO: &str =
+    "edition = 2\nprotocol = 'raft'\nnodes = 3\npreset = 'deep'\nswarm.kinds = ['crash']";
+const SWEEP: &str = "sweep small.toml --seeds 0..40 --quiet";
+const PAIRS: &str = "results/small/pairs.csv";
+
+fn create_sweep() -> Folder {
+    let folder = Folder::new("sweep-pairs");
+    folder.write("small.toml", SCENARIO);
+    folder.atropos(SWEEP).with(0);
+    folder
+}
+
+#[test]
+fn pair_counts_the_runs_with_the_feature_and_the_fault() {
+    let folder = create_sweep();
+    let registry = Registry::builtin();
+    let scenario = registry.parse(SCENARIO).unwrap();
+
+    let mut expected = 0;
+    for seed in (0..40).map(Seed) {
+        let settings = create_scenario_for_seed(&scenario, seed).protocol_settings;
+        let has_feature = settings.is_set_by_scenario("parallel_vote");
+        let has_crash = registry.run(&scenario, seed, &mut ()).counters.crashes > 0;
+        expected += u32::from(has_feature && has_crash);
+    }
+
+    let row = format!("feature,parallel_vote = true,fault,crash,{expected},");
+    let table = folder.read(PAIRS);
+    assert!(expected > 0 && table.contains(&row), "{row}\n{table}");
+}
+
+#[test]
+fn merged_shards_have_the_pairs_of_the_whole_sweep() {
+    let folder = create_sweep();
+
+    for shard in ["0/2", "1/2"] {
+        let sweep = format!("{SWEEP} --shard {shard} --out parts");
+        folder.atropos(&sweep).with(0);
+    }
+    folder.atropos("merge parts --out merged").with(0);
+
+    assert_eq!(folder.read("merged/small/pairs.csv"), folder.read(PAIRS));
+}
