@@ -7,8 +7,9 @@ use super::swarm::{ScenarioSettings, SettingsSampler, Swarm};
 use crate::base::keys::{SLOW_ROUND_TRIPS, SettingValue, Target, Variation};
 use crate::base::{Draw, SimDuration};
 
-/// The timeouts and bandwidths below suit a cluster in which a message and a sync take at most this.
-const MAX_USUAL_LATENCY: SimDuration = SimDuration::from_ms(5);
+/// Drawn timeouts, windows and bandwidths suit a cluster in which a message and a sync take at most
+/// this.
+pub(crate) const MAX_USUAL_LATENCY: SimDuration = SimDuration::from_ms(5);
 
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct Conditions {

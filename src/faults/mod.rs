@@ -8,7 +8,7 @@
 
 mod bursts;
 mod clocks;
-mod conditions;
+pub(crate) mod conditions;
 mod disks;
 mod holds;
 mod interface;

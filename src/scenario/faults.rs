@@ -480,9 +480,10 @@ impl Decoder<'_> {
             self.check_fault_is_tolerated(kind, table.value_span("kinds"));
         }
 
+        // `kinds` can narrow a scenario whose variants favour other faults.
         for kind in settings.favours.iter().flatten() {
-            let is_listed = selected.as_ref().map(|kinds| kinds.contains(kind));
-            if !is_listed.unwrap_or(protocol.survives.contains(&kind.as_str())) {
+            let is_listed = selected.iter().flatten().any(|own| own == kind);
+            if !is_listed && !protocol.survives.contains(&kind.as_str()) {
                 let message =
                     format!("no seed injects `{kind}`: it must be tolerated, or in `kinds`");
                 self.report_conflict(&KeyProblem::new("favours", message), &[&table]);

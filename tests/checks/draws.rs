@@ -133,7 +133,7 @@ fn list_wanted(protocol: &ProtocolSpec) -> BTreeSet<String> {
             KeyKind::Moments(_) | KeyKind::Names(ScenarioItem::Command) => continue,
             KeyKind::Bool => own.extend([true, false].map(|flag| format!("{name} = {flag}"))),
             KeyKind::Choice(words) => {
-                own.extend(words.iter().map(|word| format!("{name} = \"{word}\"")))
+                own.extend(words.iter().map(|word| format!("{name} = \"{word}\"")));
             }
             _ => {}
         }

@@ -109,7 +109,7 @@ fn plain_seeds_keep_the_runs_of_edition_1() {
     let old = read(text);
     let upgraded = read_in(2, &format!("{text}swarm.plain_seeds = 1"));
 
-    assert_eq!(upgraded.version_of_new_seeds(), Some(2));
+    assert_eq!(upgraded.version_of_new_seeds(), Some(3));
     assert!(
         upgraded
             .list_fingerprints()

@@ -6,13 +6,11 @@
 use super::selection::Selection;
 use super::{Draws, KeyDraw, Table};
 use crate::base::keys::Settings;
-use crate::base::{Draw, RandomStream, RandomStreamId, Seed, SimDuration};
+use crate::base::{Draw, RandomStream, RandomStreamId, Seed};
 use crate::check::ConsistencyPromise;
+use crate::faults::conditions::MAX_USUAL_LATENCY;
 use crate::faults::swarm::{GeneratedSettings, SELECTION_STREAM, ScenarioSettings, Swarm};
 use crate::scenario::{CheckSettings, Scenario};
-
-/// Short timeouts and small windows suit a cluster in which a message and a sync take at most this.
-const MAX_FAST_LATENCY: SimDuration = SimDuration::from_ms(5);
 
 /// The share of the seeds that turn on a feature with favoured faults.
 const FOCUS_SHARE: f64 = 0.6;
@@ -111,7 +109,7 @@ impl Scenario {
 
     pub(super) fn has_fast_round_trips(&self) -> bool {
         let slowest = self.network.tail_latency() + self.disk.sync.percentile_99_9();
-        slowest + self.service_time <= MAX_FAST_LATENCY && self.network.links.bandwidth.is_none()
+        slowest + self.service_time <= MAX_USUAL_LATENCY && self.network.links.bandwidth.is_none()
     }
 }
 
