@@ -10,6 +10,9 @@ use crate::base::{Journals, NodeId, SimTime};
 use crate::monitor::{DurableState, Evidence};
 use crate::process::{Payload, Process, StateDescription};
 
+/// This kind of violation has an explanation of its own.
+pub(crate) const UNSYNCED_ANNOUNCEMENT: &str = "unsynced-announcement";
+
 /// For each kind of message.
 const MAX_ANNOUNCEMENTS: usize = 3;
 
@@ -131,12 +134,9 @@ impl<P: Process, C> World<P, C> {
         }
 
         let (copy, output) = self.restart_copy_after_syncs(node)?;
-        compare_restart(
-            node,
-            self.core.env.now,
-            [before, describe(&copy)],
-            output.has_written,
-        )
+        let now = self.core.env.now;
+        let result = compare_restart(node, now, [before, describe(&copy)], output.has_written)?;
+        Some(result.map_err(|loss| loss.with_time_of_audit(now)))
     }
 
     pub(crate) fn describe_rules(&self, node: NodeId) -> Option<StateDescription> {
@@ -208,8 +208,7 @@ impl Claim {
             "at {at}, {from} sent `{kind}` to {to} before its write was durable: the message \
              announces the {name} {value}, but a restart would recover {found}"
         );
-        Some(Err(
-            Evidence::new("unsynced-announcement", message).with_nodes([from])
-        ))
+        let evidence = Evidence::new(UNSYNCED_ANNOUNCEMENT, message).with_nodes([from]);
+        Some(Err(evidence.with_time_of_audit(at)))
     }
 }

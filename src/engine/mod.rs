@@ -41,7 +41,7 @@ mod slab;
 mod timers;
 mod world;
 
-pub(crate) use audits::AuditResult;
+pub(crate) use audits::{AuditResult, UNSYNCED_ANNOUNCEMENT};
 pub(crate) use availability::ClusterView;
 pub(crate) use config::EnvironmentConfig;
 pub use config::WorldConfig;

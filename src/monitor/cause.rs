@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::Part;
 use super::{ObservationId, Subject};
-use crate::base::NodeId;
+use crate::base::{NodeId, SimTime};
 
 /// Why a check found a violation. Rewording the message of the violation does not change its cause.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -28,6 +28,8 @@ pub struct Cause {
     pub(crate) part: Option<Part>,
     /// The hashes of two states that should be equal, the earlier report first.
     pub(crate) states: Option<[u64; 2]>,
+    /// The time of the audit that has found the violation. The run has gone on after it.
+    pub(crate) audited_at: Option<SimTime>,
 }
 
 impl Cause {
@@ -43,6 +45,7 @@ impl Cause {
             subject: None,
             part: None,
             states: None,
+            audited_at: None,
         }
     }
 
@@ -113,6 +116,7 @@ struct EvidenceParts {
     clashes: Vec<ObservationId>,
     part: Option<Part>,
     states: Option<[u64; 2]>,
+    audited_at: Option<SimTime>,
 }
 
 impl Evidence {
@@ -159,6 +163,11 @@ impl Evidence {
         self
     }
 
+    pub(crate) fn with_time_of_audit(mut self, at: SimTime) -> Self {
+        self.0.audited_at = Some(at);
+        self
+    }
+
     pub(crate) fn into_message_and_cause(self, check: &'static str) -> (String, Cause) {
         let EvidenceParts {
             kind,
@@ -167,6 +176,7 @@ impl Evidence {
             clashes,
             part,
             states,
+            audited_at,
         } = *self.0;
 
         let cause = Cause {
@@ -174,6 +184,7 @@ impl Evidence {
             clashes,
             part,
             states,
+            audited_at,
             ..Cause::new(check, kind.unwrap_or(check))
         };
         (message, cause)
@@ -191,6 +202,7 @@ impl From<String> for Evidence {
             clashes: Vec::new(),
             part: None,
             states: None,
+            audited_at: None,
         }))
     }
 }

@@ -60,6 +60,9 @@ pub(super) trait Execution {
     /// Executes one event of the extra time. Returns false if an invariant is violated.
     fn step_until(&mut self, until: SimTime) -> bool;
 
+    /// Returns the number that a watcher knows the latest event by.
+    fn last_event(&self) -> u64;
+
     /// Returns the operations of the extra time that the caller has not yet removed.
     fn extra_operations(&mut self) -> &mut Vec<Event>;
 
@@ -146,6 +149,7 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
     fn start_extra_time(&mut self, end: SimTime) {
         self.world.end_faults(end, self.observer);
         self.world.start_extra_time_of_clients(self.observer);
+        self.report_extra_event();
     }
 
     fn start_calm_phase(&mut self, end: SimTime, traces: bool) {
@@ -155,6 +159,7 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
 
         self.world.bring_back_all_nodes(end, self.observer);
         self.world.start_extra_time_of_clients(self.observer);
+        self.report_extra_event();
     }
 
     fn take_command_timeouts(&mut self) -> Vec<CommandTimeout> {
@@ -162,11 +167,14 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
     }
 
     fn repeat_command(&mut self, timeout: CommandTimeout) {
+        self.observer.event += 1;
         self.world.repeat_command(timeout, self.observer);
+        self.report_extra_event();
     }
 
     fn isolate_node(&mut self, node: NodeId, at: SimTime) {
         self.world.isolate_node(node, at, self.observer);
+        self.report_extra_event();
     }
 
     fn finish_audits(&mut self) -> AuditResult {
@@ -184,7 +192,12 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
     fn step_until(&mut self, until: SimTime) -> bool {
         self.observer.event += 1;
         self.world.step_until(until, self.observer);
+        self.report_extra_event();
         !self.observer.monitor.is_violated()
+    }
+
+    fn last_event(&self) -> u64 {
+        self.observer.event
     }
 
     fn extra_operations(&mut self) -> &mut Vec<Event> {
@@ -211,6 +224,13 @@ impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> Execution
 }
 
 impl<P: Process, C: Client<P>, M: Monitor<P::Observation>> TypedExecution<'_, '_, P, C, M> {
+    fn report_extra_event(&mut self) {
+        if self.observer.details.is_some() {
+            let digest = self.world.digest();
+            self.observer.log.report_extra_event(&*self.world, digest);
+        }
+    }
+
     fn add_reports(&self, process: &P, observations: &[P::Observation], state: &mut DurableState) {
         for observation in observations {
             state.observe(

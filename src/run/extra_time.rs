@@ -7,8 +7,8 @@
 //! client 1      [write ok]   [read info]   [read ok] |   [write ok]   ^ every client is served
 //! ```
 //!
-//! The watcher sees no event of the extra time, but can end it. Monitors see all events, because a
-//! violation in the extra time is as real as an earlier one.
+//! Monitors see all events, because a violation in the extra time is as real as an earlier one. The
+//! watcher can end the extra time, but sees its events only for the timeline of such a violation.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use super::execution::Execution;
 use super::invariants::check_invariants;
 use super::limits::RunLimitChecker;
 use super::liveness::{LivenessChecker, LivenessVerdict};
-use super::outcome::{LIVENESS, Outcome};
+use super::outcome::{LIVENESS, LateFailure, Outcome};
 use super::panics::{CaughtPanic, catch_panic_in_sweep};
 use super::recovery::{Backlog, Cluster, RecoveryResults};
 use super::trace::Watcher;
@@ -362,6 +362,8 @@ pub(super) fn add_violations(
     note: &str,
     outcome: &mut Outcome,
 ) {
+    record_late_failure(execution, outcome);
+
     let mut causes = Vec::new();
     let checks = check_invariants(
         &[],
@@ -374,9 +376,11 @@ pub(super) fn add_violations(
     // Without its own kind, shrinking would move each violation into the extra time, where
     // events cost nothing.
     for cause in causes {
-        outcome
-            .causes
-            .push(Cause::new(cause.check, "in-extra-time"));
+        outcome.causes.push(Cause {
+            clashes: cause.clashes,
+            states: cause.states,
+            ..Cause::new(cause.check, "in-extra-time")
+        });
     }
 
     for mut check in checks {
@@ -389,6 +393,16 @@ pub(super) fn add_violations(
 
         outcome.checks.retain(|earlier| earlier.name != check.name);
         outcome.checks.push(check);
+    }
+}
+
+/// Lets the timeline of the run go on to the latest event, unless the run itself has failed.
+pub(super) fn record_late_failure(execution: &dyn Execution, outcome: &mut Outcome) {
+    if outcome.violation().is_none() {
+        outcome.private_mut().late_failure = Some(LateFailure {
+            at: execution.world().now(),
+            event: execution.last_event(),
+        });
     }
 }
 

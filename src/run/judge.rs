@@ -20,7 +20,7 @@ use super::outcome::{CheckResult, EVIDENCE, LIMITS, LIVENESS, Measures, Outcome}
 use super::panics::CaughtPanic;
 use super::program::ProgramReport;
 use super::recovery::{Cluster, RecoveryResults};
-use super::run_log::RunLog;
+use super::run_log::{NoChecks, RunLog};
 use super::setup::RunSetup;
 use crate::base::{Seed, SimTime, pluralize};
 use crate::check::{CheckInput, ConsistencyPromise, Verdict};
@@ -248,7 +248,11 @@ impl Judge<'_, '_> {
             case,
             model: &self.setup.model,
             execution: self.execution,
-            watcher: self.log.watcher,
+            watcher: if self.log.has_lent_watcher {
+                &mut NoChecks
+            } else {
+                &mut *self.log.watcher
+            },
             outcome,
         };
         let mut checks = checker.check_levels(convergence, self.log.impossible.as_ref());

@@ -64,7 +64,7 @@ pub use declare::{adjust_simulation, create_clients};
 #[doc(hidden)]
 pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
-pub(crate) use health::allow_twins;
+pub(crate) use health::{ENDLESS_ELECTIONS, IGNORED_COMMAND, allow_twins};
 pub(crate) use in_transit::MessagesInTransit;
 pub(crate) use ingredients::{Ingredient, Ingredients};
 pub(crate) use latency::{

@@ -134,6 +134,15 @@ pub struct PrivateOutcome {
     pub(crate) lost_operations: Option<Vec<usize>>,
     /// The call of a handler that never returned.
     pub(crate) endless_call: Option<Box<crate::engine::HandlerCall>>,
+    pub(crate) late_failure: Option<LateFailure>,
+}
+
+/// The violation of an invariant, the panic or the failed drill after the end of a run. The events of
+/// the run alone do not explain it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LateFailure {
+    pub(crate) at: SimTime,
+    pub(crate) event: u64,
 }
 
 impl Deref for PrivateOutcome {

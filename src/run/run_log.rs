@@ -72,6 +72,8 @@ pub(super) struct RunLog<'w> {
     pub(super) states: Option<Box<StateRecorder>>,
     /// In the extra time, operations wait here instead of entering the history.
     pub(super) extra_operations: Option<Vec<history::Event>>,
+    /// True if the watcher of the run has moved to the log of the extra time.
+    pub(super) has_lent_watcher: bool,
 }
 
 impl<'w> RunLog<'w> {
@@ -162,6 +164,7 @@ impl<'w> RunLog<'w> {
                 .records_states
                 .then(|| Box::new(StateRecorder::new(scenario.nodes, period))),
             extra_operations: None,
+            has_lent_watcher: false,
         }
     }
 
@@ -174,7 +177,26 @@ impl<'w> RunLog<'w> {
             event: self.event,
             ..RunLog::for_extra_time(self.liveness.clone(), buffer)
         };
-        std::mem::replace(self, empty)
+        let mut of_run = std::mem::replace(self, empty);
+
+        if of_run.watcher.follows_extra_time() {
+            std::mem::swap(&mut self.watcher, &mut of_run.watcher);
+            of_run.has_lent_watcher = true;
+
+            self.details = of_run.details.take();
+            self.traces = true;
+            self.forwards_observations = true;
+            self.needs_frequent_events = true;
+        }
+        of_run
+    }
+
+    /// Completes the details of an event or a fault after the end of the run.
+    pub(super) fn report_extra_event(&mut self, world: &dyn ErasedWorld, digest: Digest) {
+        self.forward_changes(world);
+
+        // The judge decides when the extra time ends.
+        self.watcher.on_event(digest);
     }
 
     /// Lets the log of the extra time write trace lines.
@@ -214,6 +236,7 @@ impl<'w> RunLog<'w> {
             impossible: None,
             states: None,
             extra_operations: Some(Vec::new()),
+            has_lent_watcher: false,
         }
     }
 
@@ -455,6 +478,15 @@ impl<'w> RunLog<'w> {
                 text,
             });
         }
+    }
+}
+
+/// Ends each check of a history at once.
+pub(super) struct NoChecks;
+
+impl Watcher for NoChecks {
+    fn on_check_step(&mut self) -> bool {
+        false
     }
 }
 

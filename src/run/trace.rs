@@ -40,6 +40,13 @@ pub trait Watcher {
         false
     }
 
+    /// If true, the details go on in the extra time and the calm phase, and the run does not check
+    /// its history. Such a watcher receives no lines of the trace after the end of the run.
+    #[doc(hidden)]
+    fn follows_extra_time(&self) -> bool {
+        false
+    }
+
     /// Event numbers begin at 1.
     #[doc(hidden)]
     fn on_detail(&mut self, _event: u64, _at: SimTime, _detail: RunDetail<'_>) {}

@@ -121,6 +121,10 @@ impl<'a> Explanation<'a> {
             explanation.claim = Some(0);
         }
 
+        // A panic without a time occurred while the history was checked.
+        let is_late = outcome.private().late_failure.is_some();
+        let has_failing_step = check.at.is_some() || is_late;
+
         let violating = recording
             .violations
             .iter()
@@ -142,7 +146,7 @@ impl<'a> Explanation<'a> {
                         None,
                     );
                 }
-                None if check.name == PANIC => explanation.explain_panic(check),
+                None if check.name == PANIC => explanation.explain_panic(check, has_failing_step),
                 None if check.name == EXCLUSIVE_LEASES.name && check.at <= Some(outcome.ended) => {
                     let nodes = outcome.cause().map_or(&[][..], |cause| &cause.nodes);
                     explanation.explain_leases(check, nodes);
@@ -167,10 +171,11 @@ impl<'a> Explanation<'a> {
                 Topic::of_operations(recording, operations, &explanation.listed_operations)
             }
             Some(&(_, observation)) => Topic::of_clash(recording, operations, observation),
-            None if check.name == PANIC && check.at.is_some() => Topic::of_panic(recording),
+            None if check.name == PANIC && has_failing_step => Topic::of_panic(recording),
             None if recording.is_truncated => None,
             None if check.name == DURABLE_STATE.name => {
-                outcome.cause().and_then(Topic::of_lost_part)
+                let cause = outcome.cause();
+                cause.and_then(|cause| explanation.explain_durable_state(cause))
             }
             None => explanation.explain_missing_recovery(check, outcome),
         };
@@ -181,7 +186,7 @@ impl<'a> Explanation<'a> {
         let has_failure = explanation.failed_at <= Some(recording.period.end);
         let has_start = recording.period.start == SimTime::ZERO;
         explanation.is_cause_known =
-            has_trail && has_failure && has_start && !recording.is_nondeterministic;
+            has_trail && has_failure && has_start && !is_late && !recording.is_nondeterministic;
 
         if has_failure && !recording.has_servers {
             let reporter = violating.map(|&(_, observation)| {
@@ -825,7 +830,7 @@ impl<'a> Explanation<'a> {
         self.explain_chain(last);
     }
 
-    fn explain_panic(&mut self, check: &CheckResult) {
+    fn explain_panic(&mut self, check: &CheckResult, has_failing_step: bool) {
         let recording = self.recording;
         self.add(
             0,
@@ -836,11 +841,8 @@ impl<'a> Explanation<'a> {
             None,
         );
 
-        // A panic without a time occurred while the history was checked.
-        if check.at.is_none() {
-            return;
-        }
-        let Some(last) = recording.steps.len().checked_sub(1) else {
+        let last = recording.steps.len().checked_sub(1);
+        let Some(last) = last.filter(|_| has_failing_step) else {
             return;
         };
 

@@ -26,6 +26,7 @@
 
 mod anomalies;
 mod answers;
+mod audits;
 mod causes;
 mod chrome;
 mod debug_text;
@@ -128,7 +129,7 @@ impl Timeline {
         may_continue: &dyn Fn() -> bool,
     ) -> Self {
         let record = |window| RunRecorder::record(&runner, scenario, outcome, window, may_continue);
-        let events = outcome.counters.events + MAX_EMPTY_EVENTS;
+        let events = count_events(outcome);
         let mut failing_event = None;
 
         Timeline::fit_into_memory(scenario, outcome, &mut |max_events| {
@@ -269,6 +270,10 @@ impl Timeline {
                 "the page is limited to {events} events, from {start} to {end}"
             ));
         }
+        if recorder::find_end_of_failure(outcome).is_some_and(|at| at < end) {
+            let end = explanation::format_time(end);
+            facts.push(format!("the page ends with the failure, at {end}"));
+        }
         facts.extend(self.describe_reached_limit());
 
         let description = self.description.as_deref();
@@ -300,6 +305,14 @@ impl Timeline {
     }
 }
 
+/// Returns an upper bound for the number of the last event that a timeline can have.
+fn count_events(outcome: &Outcome) -> u64 {
+    match outcome.private().late_failure {
+        Some(failure) => failure.event + 1,
+        None => outcome.counters.events + MAX_EMPTY_EVENTS,
+    }
+}
+
 /// Returns the number of the event at which the run fails, or `None` if it has no violation.
 fn find_failing_event(
     outcome: &Outcome,
@@ -309,8 +322,9 @@ fn find_failing_event(
         return Ok(None);
     };
     let is_early = |at: &SimTime| *at < outcome.ended && violation.name != LIVENESS;
-    let Some(at) = violation.at.filter(is_early) else {
-        return Ok(Some(outcome.counters.events + MAX_EMPTY_EVENTS));
+    let at = recorder::find_end_of_failure(outcome).or(violation.at.filter(is_early));
+    let Some(at) = at else {
+        return Ok(Some(count_events(outcome)));
     };
 
     // The events are only counted, because the window begins after the last event.

@@ -1,6 +1,7 @@
 //! Places the operations of a history in lanes, and finds their linearization points and
 //! contradictions.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::CheckedHistory;
@@ -71,7 +72,12 @@ pub(super) struct HistoryViolation {
 
 impl Operations {
     pub(super) fn from_run(recording: &mut Recording, outcome: &Outcome) -> Self {
-        let history = &outcome.history;
+        let mut history = Cow::Borrowed(&outcome.history);
+        if !recording.late_history.is_empty() {
+            history.to_mut().events.append(&mut recording.late_history);
+        }
+
+        let history = &*history;
         let Some((scenario, model)) = &recording.setup else {
             return Operations::default();
         };

@@ -12,14 +12,15 @@ use super::recording::{
 };
 use super::sampler::StateSampler;
 use super::unnamed_hashes::name_hashes_by_requests;
-use crate::base::{Address, ClientId, Digest, NodeId, Seed, SimTime};
+use crate::base::{Address, ClientId, Digest, NodeId, Seed, SimDuration, SimTime};
 use crate::engine::{LossCause, ResumedCause};
+use crate::history::{Event, Kind};
 use crate::monitor::{
     HashNames, ObservationId, ObservationMeaning, ObservationSummary, Role, Subject,
 };
 use crate::run::{
-    LIMITS, MessageDetail, MessagesInTransit, NodeRoles, Outcome, PANIC, RunDetail, Watcher,
-    catch_panic, describe_message_loss, estimate_check_bytes,
+    LIMITS, LIVENESS, MessageDetail, MessagesInTransit, NodeRoles, Outcome, PANIC, RunDetail,
+    Watcher, catch_panic, describe_message_loss, estimate_check_bytes,
 };
 use crate::scenario::Scenario;
 use crate::sweep::MemoryGuard;
@@ -62,6 +63,8 @@ pub(super) struct RunRecorder<'a> {
     first_recorded_event: Option<u64>,
     /// A run that the memory limit has ended must not continue in the recording.
     max_event: u64,
+    /// The length of the history of a run that fails after its end.
+    history_before_extra_time: Option<usize>,
     now: SimTime,
     is_stopped: bool,
     memory: MemoryGuard,
@@ -98,9 +101,14 @@ impl<'a> RunRecorder<'a> {
         runner: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
         scenario: &Scenario,
         outcome: &Outcome,
-        window: Window,
+        mut window: Window,
         may_continue: &'a dyn Fn() -> bool,
     ) -> Result<Recording, OutOfMemory> {
+        let late_failure = outcome.private().late_failure;
+        if let Some(at) = find_end_of_failure(outcome) {
+            window.period.end = window.period.end.min(at + SimDuration::from_ns(1));
+        }
+
         let has_check = |name| outcome.checks.iter().any(|check| check.name == name);
         let states = outcome.cause().and_then(|cause| cause.states);
         let mut recorder = RunRecorder {
@@ -119,6 +127,7 @@ impl<'a> RunRecorder<'a> {
             } else {
                 u64::MAX
             },
+            history_before_extra_time: late_failure.map(|_| outcome.history.events.len()),
             now: SimTime::ZERO,
             is_stopped: false,
             memory: MemoryGuard::new(scenario.limits.memory_bytes),
@@ -538,9 +547,39 @@ impl<'a> RunRecorder<'a> {
     }
 }
 
+/// Returns the time at which a recording ends, unless that is the end of the run. Later events would
+/// show a cluster that has recovered.
+pub(super) fn find_end_of_failure(outcome: &Outcome) -> Option<SimTime> {
+    let late = outcome.private().late_failure.map(|failure| failure.at);
+    let audit = || outcome.cause()?.audited_at;
+
+    late.or_else(audit).or_else(|| find_end_of_stall(outcome))
+}
+
+/// Returns the time of the violation of `liveness`, if writes had stalled then and succeed later.
+fn find_end_of_stall(outcome: &Outcome) -> Option<SimTime> {
+    const MIN_STALL: SimDuration = SimDuration::from_secs(1);
+
+    let at = outcome
+        .violation()
+        .filter(|check| check.name == LIVENESS)?
+        .at?;
+    let is_write = |event: &&Event| event.kind == Kind::Ok && !event.f.is_read();
+    let writes = outcome.history.events.iter().filter(is_write);
+
+    let next = writes
+        .filter_map(|event| event.time)
+        .find(|time| *time + MIN_STALL > at)?;
+    (next > at).then_some(at)
+}
+
 impl Watcher for RunRecorder<'_> {
     fn needs_details(&self) -> bool {
         true
+    }
+
+    fn follows_extra_time(&self) -> bool {
+        self.history_before_extra_time.is_some()
     }
 
     fn on_roles(&mut self, roles: &NodeRoles) {
@@ -574,7 +613,15 @@ impl Watcher for RunRecorder<'_> {
                 self.recording.has_servers = scenario.servers().is_some();
                 self.recording.setup = Some((scenario.clone(), model.clone()));
             }
-            RunDetail::HistoryEvent(_) => {
+            RunDetail::HistoryEvent(event) => {
+                let earlier = self.recording.history_steps.len();
+                if self
+                    .history_before_extra_time
+                    .is_some_and(|len| earlier >= len)
+                {
+                    self.recording.late_history.push(event.clone());
+                }
+
                 let step = self.find_current_step().map(|step| step as u32);
                 self.recording.history_steps.push(step);
             }

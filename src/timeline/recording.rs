@@ -50,6 +50,8 @@ pub(super) struct Recording {
     pub(super) unequal_states: Option<[Vec<(String, String)>; 2]>,
     /// For each event of the history, the step in which a client recorded it.
     pub(super) history_steps: Vec<Option<u32>>,
+    /// The operations between the end of the run and a later failure.
+    pub(super) late_history: Vec<crate::history::Event>,
     pub(super) setup: Option<(Scenario, SelectedModel)>,
 }
 

@@ -135,8 +135,13 @@ impl<'a> Provenance<'a> {
 
     /// Shows the last change of a part that a restart after the run would lose.
     pub(super) fn follow_final_loss(&mut self, lane: usize, part: Part) {
-        let mut changes = self.recording.states.changes.iter();
-        if let Some(origin) = changes.rfind(|change| change.lane == lane && change.part == part) {
+        let recording = self.recording;
+        let is_origin = |change: &&Change| {
+            (change.lane, change.part) == (lane, part)
+                && recording.steps[change.step].kind != "crash"
+        };
+
+        if let Some(origin) = recording.states.changes.iter().rfind(is_origin) {
             self.follow_lost_value(origin, self.last_step + 1);
         }
     }

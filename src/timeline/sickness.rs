@@ -1,5 +1,5 @@
-//! Explains the checks of the calm phase. The recording ends before that phase, but the cause of a
-//! lasting symptom lies in the run.
+//! Explains the checks of the calm phase. The cause of a lasting symptom lies in the run, so only the
+//! recording of a drill includes that phase.
 
 use super::explanation::Explanation;
 use super::provenance::{Provenance, Rank};
@@ -7,11 +7,15 @@ use super::recording;
 use super::states::Part;
 use super::topic::Topic;
 use crate::base::SimTime;
-use crate::monitor::{Cause, RETENTION, Role, STABILITY};
+use crate::monitor::{Cause, DRILL, RETENTION, Role, STABILITY};
+use crate::run::{ENDLESS_ELECTIONS, IGNORED_COMMAND};
 
 impl Explanation<'_> {
     pub(super) fn explain_sickness(&mut self, cause: &Cause) -> Option<Topic> {
         let recording = self.recording;
+        if cause.check == DRILL.name {
+            return self.explain_drill(cause);
+        }
         if cause.check == RETENTION.name {
             return Some(Topic::Journal(cause.nodes.first()?.index()));
         }
@@ -48,6 +52,31 @@ impl Explanation<'_> {
         Some(match campaign.and_then(|role| role.first_step) {
             Some(step) if cause.check == STABILITY.name => Topic::Election(step),
             _ => Topic::Recovery(lasting.map_or(SimTime::ZERO, |fault| fault.period.start)),
+        })
+    }
+
+    /// The last fault or command of the recording is that of the drill.
+    fn explain_drill(&mut self, cause: &Cause) -> Option<Topic> {
+        let recording = self.recording;
+
+        if cause.kind == IGNORED_COMMAND {
+            let command = recording
+                .steps
+                .iter()
+                .rposition(|step| step.kind == "admin")?;
+            self.explain_trail("The path of the command:".to_owned(), command);
+            self.suggest_focus(Rank::Origin, command);
+            return None;
+        }
+
+        let began = recording.faults.last()?.period.start;
+        let mut roles = recording.roles.iter();
+        let campaign =
+            roles.rfind(|role| role.role == Role::Candidate && role.period.start > began);
+
+        Some(match campaign.and_then(|role| role.first_step) {
+            Some(step) if cause.kind == ENDLESS_ELECTIONS => Topic::Election(step),
+            _ => Topic::Recovery(began),
         })
     }
 }

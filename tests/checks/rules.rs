@@ -1,6 +1,7 @@
 //! `check.rules` and `check.drill` each find a planted bug that no client notices during the run.
 
 use atropos::prelude::*;
+use atropos::timeline::Timeline;
 
 protocol! {
     /// Node 0 stores a register, and sends the number of its writes to the other nodes.
@@ -182,6 +183,11 @@ impl Process for Node {
 }
 
 fn run(bugs: &str, check: &str) -> Outcome {
+    let registry = Registry::empty().with(HERALD);
+    registry.run(&parse(&registry, bugs, check), Seed(1), &mut ())
+}
+
+fn parse(registry: &Registry, bugs: &str, check: &str) -> Scenario {
     let text = format!(
         "protocol = 'herald'\nnodes = 3\nduration = '3s'\nbugs = [{bugs}]\n\
          disk.sync = '1ms'\nclients = {{ count = 2, think = '100ms' }}\n\
@@ -189,9 +195,8 @@ fn run(bugs: &str, check: &str) -> Outcome {
                    {{ kind = 'admin', command = 'new-term', target = 0, at = '2s' }}]\n\
          [check]\nrestart = true\nhealth = true\n{check}"
     );
-    let registry = Registry::empty().with(HERALD);
 
-    registry.run(&registry.parse(&text).unwrap(), Seed(1), &mut ())
+    registry.parse(&text).unwrap()
 }
 
 #[test]
@@ -274,6 +279,41 @@ fn each_rule_finds_its_planted_bug_and_changes_no_run() {
             correct.checks.iter().any(|one| one.name == check),
             "{bug}: not judged"
         );
+    }
+}
+
+#[test]
+fn explanation_of_a_rule_or_drill_shows_its_steps() {
+    for (bug, check, expected) in [
+        (
+            "announces-early",
+            "rules = true",
+            "did not wait for the disk:\n  At 0.",
+        ),
+        (
+            "forgets-count",
+            "rules = true",
+            "start must recover:\n  At 0.",
+        ),
+        (
+            "ignores-command",
+            "drill = 'command'",
+            "The path of the command:",
+        ),
+        ("floods", "drill = 'isolate-follower'", ": partition"),
+    ] {
+        let registry = Registry::empty().with(HERALD);
+        let scenario = parse(&registry, &format!("'herald/{bug}'"), check);
+        let run = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+            registry.run(scenario, seed, watcher)
+        };
+
+        let outcome = run(&scenario, Seed(1), &mut ());
+        let timeline = Timeline::record_again(run, &scenario, &outcome, &|| true);
+        let text = timeline.explain_failure(&outcome).join("\n");
+
+        assert!(text.contains(expected), "{text}");
+        assert!(!text.contains("not deterministic"), "{text}");
     }
 }
 

@@ -91,14 +91,14 @@ fn equal_states_and_remarks_are_said_once() {
 }
 
 #[test]
-fn silent_nodes_share_a_sentence() {
+fn silent_nodes_are_explained_by_their_last_timers() {
     let folder = Folder::new("brief-silence");
     let text = folder
         .atropos("run canary/raft-stands-once --seed 1")
         .with(1)
         .out;
     assert!(
-        text.contains("n0, n1, n2, n3, n4 sent no message"),
+        text.contains("no timer of their node fired:\n    At 9.583546s, n2 handled the timer"),
         "{text}"
     );
 }
@@ -199,7 +199,7 @@ fn sweep_of_a_swarm_counts_its_rare_faults() {
         .lines()
         .skip_while(|line| !line.starts_with("  faults "));
     let row: Vec<&str> = row
-        .take_while(|line| !line.starts_with("  losses "))
+        .take_while(|line| !line.starts_with("  pairs "))
         .collect();
     assert!((1..=2).contains(&row.len()), "{out}");
     assert!(row.concat().ends_with(" kinds"), "{out}");

@@ -124,6 +124,7 @@ impl dyn FaultedWorld + '_ {
             env.network.partitions.begin_partition(None, shape, true);
             env.update_link_fault_flags();
         }
+        self.report_connected_node_groups();
     }
 
     /// The target is chosen anew, because another node may lead now.

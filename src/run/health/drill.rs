@@ -15,6 +15,10 @@ use crate::monitor::{Cause, DRILL};
 use crate::process::Quorum;
 use crate::scenario::Drill;
 
+/// These kinds of violation have explanations of their own.
+pub(crate) const ENDLESS_ELECTIONS: &str = "endless-elections";
+pub(crate) const IGNORED_COMMAND: &str = "ignored-command";
+
 /// A single late write can fail because its client still asks the isolated node.
 const MAX_FAILED_WRITES: u32 = 3;
 
@@ -151,7 +155,7 @@ fn await_rest(
         let rate = count_messages_per_second(&start, &phase.take_sample());
         let (kind, symptom) = if phase.new_leaders > leaders && expects_stable_leaders {
             (
-                "endless-elections",
+                ENDLESS_ELECTIONS,
                 "the other nodes keep electing leaders".to_owned(),
             )
         } else if rate > MAX_MESSAGE_RATIO * usual_rate {
@@ -245,7 +249,7 @@ fn repeat_command(phase: &mut CalmPhase<'_>) -> Result<Health, Interruption> {
                  the same after {}",
                 phase.timeout
             );
-            return Ok(report(phase, node, "ignored-command", &symptom));
+            return Ok(report(phase, node, IGNORED_COMMAND, &symptom));
         }
     }
 }

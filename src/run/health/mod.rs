@@ -29,6 +29,7 @@ mod stability;
 mod twin;
 
 pub(super) use calm_phase::CalmPhase;
+pub(crate) use drill::{ENDLESS_ELECTIONS, IGNORED_COMMAND};
 pub(super) use overload::excuse_overload;
 pub(super) use twin::Baseline;
 pub(crate) use twin::allow_twins;
@@ -36,7 +37,7 @@ pub(crate) use twin::allow_twins;
 use calm_phase::{Interruption, Sample, Window};
 use twin::Twin;
 
-use super::extra_time::add_violations;
+use super::extra_time::{add_violations, record_late_failure};
 use super::outcome::{CheckResult, Outcome};
 use super::panics::catch_panic_in_sweep;
 use super::recovery::create_passed_check;
@@ -87,6 +88,9 @@ pub(super) fn check_health(
             && let Some(excuse) = phase.find_excuse()
         {
             health = Health::NotJudged(excuse);
+        }
+        if name == DRILL.name && matches!(health, Health::Sick(..)) {
+            record_late_failure(phase.execution, outcome);
         }
         report(name, health, outcome);
     }

@@ -100,13 +100,16 @@ fn check_explanations(folder: &str, bugs_per_protocol: usize) -> usize {
 }
 
 #[test]
-fn violation_in_the_extra_time_is_one_sentence() {
+fn violation_in_the_extra_time_has_its_history() {
     let scenario = "bugs/two-phase-commit/commits-before-logging --seed 0";
     let text = explain(&Folder::new("extra-time"), scenario);
 
-    assert!(
-        text.contains("has aborted it; this happened in the extra time"),
-        "{text}"
+    assert_contains_in_order(
+        &text,
+        &[
+            "has aborted it; this happened in the extra time",
+            "This observation violates the invariant.",
+        ],
     );
 }
 
