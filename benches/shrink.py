@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Shrinks a failing seed of 40 planted bugs, and ten failures of liveness. Prints results/reference/shrink.csv.
+"""Shrinks a failing seed of 40 planted bugs, and eleven failures of liveness. Prints results/reference/shrink.csv.
 
     cargo build --release
     benches/shrink.py target/release > results/reference/shrink.csv
@@ -37,11 +37,14 @@ BUGS = """
 """.split()
 # These run with version 2 of the search, which has the checks of health.
 LIVENESS_BUGS = """
-    aerospike/keeps-lost-regime arangodb/sync-delays-takeover multi-paxos/leaves-gaps
+    aerospike/keeps-lost-regime aerospike/stays-re-replicating arangodb/sync-delays-takeover multi-paxos/leaves-gaps
     primary-secondary/counts-old-incarnations primary-secondary/stops-for-good
     raft/keeps-leader-as-pre-candidate raft/learner-refuses-vote raft/stands-once
     sharded/abandons-move two-phase-commit/abandons-transactions
 """.split()
+MAX_FAULTS_OF_STALL = 5
+# This bug needs a new regime, the loss of all three disks, and two commands.
+NEEDED_FAULTS = {"aerospike/keeps-lost-regime": 6}
 LIVENESS_CHECKS = ["liveness", "convergence-after-heal", "completion-after-heal"]
 SIZES = ["faults", "operations", "events"]
 PINS = ["pinned_deliveries", "pinned_draws"]
@@ -142,7 +145,7 @@ def main():
         (rows, lambda row: row["warnings"] > 0, "has warnings"),
         (failures, lambda row: row["shrunk_faults"] > 10, "has more than 10 faults"),
         (stalls, lambda row: row["check"] not in LIVENESS_CHECKS, "is no failure of liveness"),
-        (stalls, lambda row: row["shrunk_faults"] > 5, "has more than 5 faults"),
+        (stalls, lambda row: row["shrunk_faults"] > NEEDED_FAULTS.get(row["bug"], MAX_FAULTS_OF_STALL), "has too many faults"),
         (stalls, lambda row: row["cpu_seconds"] > 30, "takes more than 30 CPU seconds"),
     ]:
         problems += [f"{row['bug']} {problem}" for row in checked if is_wrong(row)]
