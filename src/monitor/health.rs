@@ -35,6 +35,7 @@ pub(crate) const INSTALLED_SNAPSHOTS: &str = "installed snapshots";
 
 pub(crate) const NEW_LEADERS: &str = "new leaders";
 pub(crate) const ELECTIONS: &str = "elections";
+pub(crate) const MEMBER_CHANGES: &str = "changes of members";
 
 pub(crate) fn list_usual_disruptions(
     leader_terms: u64,
@@ -42,7 +43,7 @@ pub(crate) fn list_usual_disruptions(
 ) -> Vec<(&'static str, u64)> {
     let mut all = vec![
         (NEW_LEADERS, leader_terms),
-        ("changes of members", events.member_changes),
+        (MEMBER_CHANGES, events.member_changes),
         (INSTALLED_SNAPSHOTS, events.snapshots_installed),
     ];
 

@@ -43,8 +43,8 @@ pub use elections::{Election, ProtocolEvents};
 pub(crate) use hash_names::HashNames;
 pub use hash_names::{name_hash, name_state};
 pub(crate) use health::{
-    COMPLETION, COST, DRILL, ELECTIONS, HEALTH_CHECKS, INSTALLED_SNAPSHOTS, NEW_LEADERS, RETENTION,
-    STABILITY, add_own_workload, list_usual_disruptions,
+    COMPLETION, COST, DRILL, ELECTIONS, HEALTH_CHECKS, INSTALLED_SNAPSHOTS, MEMBER_CHANGES,
+    NEW_LEADERS, RETENTION, STABILITY, add_own_workload, list_usual_disruptions,
 };
 pub use invariants::{Invariants, Origin};
 pub(crate) use leaders::LeaderTracker;

@@ -318,12 +318,16 @@ fn explanation_of_a_rule_or_drill_shows_its_steps() {
 }
 
 #[test]
-fn nodes_that_cannot_serve_are_no_symptom() {
+fn unusual_but_correct_clusters_have_no_symptom() {
     for text in [
         "protocol = 'multi-paxos'\nnodes = 4\nmulti-paxos = { members = 3, phase2_quorum = 1 }",
         "protocol = 'raft'\nnodes = 3\n\
          raft = { forward_writes = true, reads = 'follower', single_endpoint = true }\n\
          faults = [{ kind = 'replace', target = 1, at = '1s', for = '10ms' }]",
+        // A single voter compacts each entry before its learner has it.
+        "protocol = 'raft'\nnodes = 2\nclients.count = 20\n\
+         raft = { voters = 1, snapshot_after = 1, snapshot_keep = 0, max_entries = 1, max_in_flight = 1 }\n\
+         faults = [{ kind = 'admin', command = 'add-learner 1', target = 0, at = '1s' }]",
         "protocol = 'primary-secondary'\nnodes = 3\n\
          primary-secondary = { supervisors = 1, form = 'asynchronous', min_connected = 1 }\n\
          faults = [{ kind = 'kill', target = 1, at = '1s' }]",

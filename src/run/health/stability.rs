@@ -3,7 +3,7 @@
 use super::calm_phase::{CalmPhase, Sample, Window};
 use super::twin::Twin;
 use super::{Health, MAX_RATIO};
-use crate::monitor::{Cause, INSTALLED_SNAPSHOTS, STABILITY};
+use crate::monitor::{Cause, INSTALLED_SNAPSHOTS, MEMBER_CHANGES, STABILITY};
 
 /// After repeated disruptions, the cluster must be quiet for this many windows in a row.
 const MAX_QUIET_WINDOWS: u32 = 5;
@@ -62,6 +62,15 @@ fn report(phase: &CalmPhase<'_>, whole: &Window, twin: &mut Twin<'_>) -> Health 
 
     // Without a tail of the log, even two reordered messages cause a snapshot.
     let has_only_snapshots = matches!(disruptions[..], [(INSTALLED_SNAPSHOTS, _)]);
+
+    // Only a replica that no commit waits for can fall behind, and the twin may have none.
+    let mut totals = whole.end.disruptions.iter();
+    if has_only_snapshots && totals.any(|&(name, count)| name == MEMBER_CHANGES && count > 0) {
+        return Health::NotJudged(format!(
+            "the members have changed, so a run without faults is no comparison ({counts})"
+        ));
+    }
+
     if has_only_snapshots || phase.has_long_delays() {
         let count = |window: &Window| {
             window
