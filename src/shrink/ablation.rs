@@ -1,6 +1,7 @@
 //! Measures what a failure depends on: its faults, its seed, and the random choices after each
 //! point in time.
 
+use std::collections::BTreeSet;
 use std::io;
 
 use serde::Serialize;
@@ -12,7 +13,7 @@ use super::edits::Edit;
 use super::pinning::follow_case;
 use super::search::{Case, Search};
 use crate::base::keys::SettingValue;
-use crate::base::{Fork, ForkedSeed, Seed, SimDuration, SimTime};
+use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime};
 use crate::guest::Program;
 use crate::scenario::Scenario;
 use crate::sweep::in_order;
@@ -34,7 +35,9 @@ const MAX_TESTED_FAULTS: usize = 20;
 pub(crate) struct Ablation {
     /// Number of the [`OTHER_SEEDS`] with which the shrunk scenario fails for the same reason.
     pub(crate) failing_seeds: Option<u64>,
-    /// The same number without the pinned deliveries and draws, if the scenario has any.
+    /// Number of different digests among the runs of these seeds.
+    pub(crate) distinct_runs: Option<usize>,
+    /// The number of failing seeds without the pinned deliveries and draws, if the scenario has any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) failing_seeds_without_pins: Option<u64>,
     pub(crate) faults: Vec<FaultAblation>,
@@ -79,8 +82,8 @@ impl Ablation {
 
         let faults = measure_faults(search, unpinned, budget);
         let needs_preemption = measure_preemption(search, unpinned);
-        let failing_seeds = measure_other_seeds(search, shrunk, &shrunk.draft, budget);
-        let failing_seeds_without_pins = match shrunk.size.count_pins() {
+        let other_seeds = measure_other_seeds(search, shrunk, &shrunk.draft, budget);
+        let without_pins = match shrunk.size.count_pins() {
             0 => None,
             _ => measure_other_seeds(search, shrunk, &shrunk.draft.without_pins(), budget),
         };
@@ -88,8 +91,9 @@ impl Ablation {
         Ablation {
             faults,
             needs_preemption,
-            failing_seeds,
-            failing_seeds_without_pins,
+            failing_seeds: other_seeds.as_ref().map(|runs| runs.failing),
+            distinct_runs: other_seeds.map(|runs| runs.digests.len()),
+            failing_seeds_without_pins: without_pins.map(|runs| runs.failing),
             futures: measure_futures(search, unpinned, budget).unwrap_or_default(),
             original_futures: measure_futures(search, original, budget).unwrap_or_default(),
         }
@@ -114,7 +118,7 @@ fn measure_other_seeds(
     shrunk: &Case,
     draft: &Draft,
     budget: &mut Budget,
-) -> Option<u64> {
+) -> Option<RunCounts> {
     if !has_time(search) || !budget.spend(shrunk, OTHER_SEEDS) {
         return None;
     }
@@ -273,7 +277,7 @@ fn measure_futures(
         let seeds: Vec<ForkedSeed> = (0..runs)
             .map(|i| continue_with_seed(&case.seed, at, Seed(FIRST_SEED + i)))
             .collect();
-        let failing = count_failures(search, &case.scenario, &seeds)?;
+        let failing = count_failures(search, &case.scenario, &seeds)?.failing;
 
         futures.push(FailingFutures { at, runs, failing });
     }
@@ -299,23 +303,35 @@ fn continue_with_seed(original: &ForkedSeed, at: SimTime, seed: Seed) -> ForkedS
     ForkedSeed::new(original.seed, &forks)
 }
 
-fn count_failures(search: &Search<'_>, scenario: &Scenario, seeds: &[ForkedSeed]) -> Option<u64> {
+#[derive(Default)]
+struct RunCounts {
+    failing: u64,
+    digests: BTreeSet<String>,
+}
+
+fn count_failures(
+    search: &Search<'_>,
+    scenario: &Scenario,
+    seeds: &[ForkedSeed],
+) -> Option<RunCounts> {
     let fails = |i: u64| {
         if !has_time(search) {
             return None;
         }
 
         let outcome = search.run(scenario, &seeds[i as usize], u64::MAX)?;
-        Some(search.has_same_reason(&outcome))
+        Some((search.has_same_reason(&outcome), outcome.digest))
     };
 
-    let mut failures = 0;
-    let count = |_, fails: Option<bool>| {
-        failures += u64::from(fails.ok_or(io::ErrorKind::Interrupted)?);
+    let mut counts = RunCounts::default();
+    let count = |_, run: Option<(bool, Digest)>| {
+        let (fails, digest) = run.ok_or(io::ErrorKind::Interrupted)?;
+        counts.failing += u64::from(fails);
+        counts.digests.insert(digest.to_string());
         (search.environment.report_progress)(Progress::Measuring);
         Ok::<_, io::Error>(())
     };
 
     in_order(seeds.len() as u64, search.environment.threads, fails, count).ok()?;
-    Some(failures)
+    Some(counts)
 }

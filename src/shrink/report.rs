@@ -109,6 +109,10 @@ impl ShrunkScenario {
         };
 
         let mut sentences = vec![other_seeds];
+        if ablation.distinct_runs == Some(1) {
+            sentences
+                .push("They all give the same run: the file leaves nothing to chance.".to_owned());
+        }
         if let Some(count) = ablation.failing_seeds_without_pins {
             sentences.push(format!("Without its pins, it fails with {count} of them."));
         }
@@ -198,7 +202,14 @@ fn describe_turning_point(run: &str, futures: &[FailingFutures]) -> Option<Strin
     }
 
     let is_unlikely = |point: &FailingFutures| 2 * point.failing <= point.runs;
-    let Some(last_unlikely) = futures.iter().rposition(is_unlikely) else {
+
+    // A point has few runs, so a single dip among likely points means nothing.
+    let is_rise = |&last: &usize| {
+        let earlier = futures[..=last].iter();
+        2 * earlier.filter(|point| is_unlikely(point)).count() > last
+    };
+    let mut unlikely = (0..futures.len()).filter(|&index| is_unlikely(&futures[index]));
+    let Some(last_unlikely) = unlikely.rfind(is_rise) else {
         return Some(format!("The {run} run is likely to fail from its start."));
     };
 
