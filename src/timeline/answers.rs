@@ -130,8 +130,11 @@ impl<'a> Explanation<'a> {
 
             for step in steps {
                 let lane = recording.steps[step].lane;
+
+                // An access that was blocked at first has other effects when it is repeated.
+                let effects = is_access(&step).then(|| recording.list_effect_kinds(step));
                 if (lanes.is_empty() || lanes.contains(&lane))
-                    && seen.insert((lane, recording.find_handler(step)))
+                    && seen.insert((lane, recording.find_handler(step), effects))
                 {
                     notes.push((step, format!(" ({name})")));
                 }
