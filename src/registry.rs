@@ -123,7 +123,8 @@ impl Registry {
         let protocol = &self.protocols[index];
         let is_builtin = index < self.builtin_count;
         let run = || {
-            let has_draws = scenario.private().draws.is_some();
+            let original = scenario;
+            let has_draws = original.private().draws.is_some();
             let mut scenario = unfold(scenario, seed).into_owned();
             scenario.private_mut().declared = Declarations {
                 checks: protocol.spec.checks,
@@ -136,7 +137,7 @@ impl Registry {
 
             let mut outcome = (protocol.run)(&scenario, seed, watcher);
             outcome.private_mut().ingredients =
-                has_draws.then(|| Ingredients::of_run(&scenario, &outcome));
+                has_draws.then(|| Ingredients::of_run(original, &scenario, &outcome));
             outcome
         };
 

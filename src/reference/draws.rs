@@ -1,6 +1,6 @@
 //! Says how the search draws a key of a protocol, for `atropos explain`.
 
-use crate::base::keys::{Key, KeyKind, SettingValue};
+use crate::base::keys::{Key, KeyKind, SettingValue, Settings};
 use crate::scenario::ProtocolSpec;
 use crate::scenario::draws::{Table, list_draws};
 
@@ -25,12 +25,26 @@ pub(super) fn describe_draws(protocol: &ProtocolSpec, key: &Key) -> String {
 
     let mut parts = Vec::from_iter((!values.is_empty()).then(|| join_distinct(&values)));
     parts.extend(key.kind.is_role().then(|| "a node more or less".to_owned()));
+    let large = list_values_for_large_data(protocol, key);
+    parts.extend((!large.is_empty()).then(|| format!("with large data {}", join_distinct(&large))));
     parts.extend(reasons);
 
     if parts.is_empty() {
         return "never: the key has no `#[draw]`, and its type suggests no safe value".to_owned();
     }
     parts.join("; ")
+}
+
+fn list_values_for_large_data(protocol: &ProtocolSpec, key: &Key) -> Vec<SettingValue> {
+    let mut values = Vec::new();
+    for variation in protocol.varies.iter().filter(|one| one.is_for_large_data()) {
+        for value in variation.values {
+            let mut settings = Settings::default();
+            value.store_value_in_settings(variation.key, &mut settings);
+            values.extend(settings.get(key.name).cloned());
+        }
+    }
+    values
 }
 
 fn join_distinct(values: &[SettingValue]) -> String {

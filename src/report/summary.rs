@@ -245,9 +245,14 @@ pub(super) fn format_choices_of_run(
         let of_seed = unfold(scenario, outcome.seed);
         let all = of_seed.protocol_settings.iter_written();
         let drawn = all.filter(|(key, value)| scenario.protocol_settings.get(key) != Some(value));
-        let drawn: Vec<String> = drawn
+        let mut drawn: Vec<String> = drawn
             .map(|(key, value)| format!("{key} = {value}"))
             .collect();
+
+        let drill = of_seed.private().check.drill;
+        if drill != scenario.private().check.drill {
+            drawn.push(format!("check.drill = \"{}\"", drill.name()));
+        }
 
         if !drawn.is_empty() {
             text += &format!("settings drawn by this seed: {}\n", drawn.join(", "));

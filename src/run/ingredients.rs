@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::Outcome;
 use crate::base::keys::{Moment, SettingValue};
 use crate::faults::KINDS;
+use crate::monitor::DRILL;
 use crate::scenario::Scenario;
 
 /// Shards store this type.
@@ -30,6 +31,8 @@ pub(crate) struct Ingredients {
 }
 
 impl Ingredient {
+    pub(crate) const DRILL: Self = Ingredient::Fault(Cow::Borrowed(DRILL.name));
+
     pub(crate) fn of_setting(key: &'static str, value: &SettingValue) -> Self {
         let is_word = matches!(value, SettingValue::Bool(_) | SettingValue::Text(_));
         Ingredient::Feature(key.into(), is_word.then(|| value.to_string()))
@@ -55,11 +58,19 @@ impl fmt::Display for Ingredient {
 }
 
 impl Ingredients {
-    /// `scenario` has the draws of the seed.
-    pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome) -> Self {
+    /// `scenario` is `original` with the draws of the seed.
+    pub(crate) fn of_run(original: &Scenario, scenario: &Scenario, outcome: &Outcome) -> Self {
         let mut found = Ingredients::default();
+        let usual = &original.protocol_settings;
         for (key, value) in scenario.protocol_settings.iter_written() {
-            found.all.insert(Ingredient::of_setting(key, value));
+            // A draw of several keys can repeat the default of one.
+            if usual.is_set_by_scenario(key) || usual.get(key) != Some(value) {
+                found.all.insert(Ingredient::of_setting(key, value));
+            }
+        }
+
+        if outcome.checks.iter().any(|check| check.name == DRILL.name) {
+            found.all.insert(Ingredient::DRILL);
         }
 
         for kind in KINDS.iter().filter(|kind| scenario.has_random_fault(kind)) {

@@ -167,6 +167,13 @@ fn declare_effects_of_checks(effects: &mut Effects<'_>) {
         ["check.measure", "check.stop_at_violation"],
     );
 
+    let check = &scenario.private().check;
+    effects.require(
+        check.restarts_nodes || check.retention.unwrap_or(check.checks_health),
+        "the rules need `check.restart` or `check.health`",
+        ["check.rules"],
+    );
+
     let runs_to_end = "with `clients.until`, a run never ends early";
     effects.require(
         scenario.clients.until.is_none(),

@@ -31,6 +31,12 @@ impl Scenario {
         (plain < newest).then_some(newest)
     }
 
+    /// Returns the version that a sweep runs, or `None` without swarm testing.
+    pub(crate) fn version_of_search(&self) -> Option<u64> {
+        let own = || Some(self.swarm.as_ref()?.settings.version);
+        self.version_of_new_seeds().or_else(own)
+    }
+
     /// The `scenario.toml` of a run draws nothing, so it accepts every version.
     pub(crate) fn check_version_of_seed(&self, seed: &ForkedSeed) -> Result<(), String> {
         let own = self

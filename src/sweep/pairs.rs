@@ -177,6 +177,12 @@ impl PairCoverage {
         (all > 0).then_some(text)
     }
 
+    /// Returns `None` if no drill had a verdict.
+    pub(crate) fn summarize_drills(&self) -> Option<String> {
+        let (_, runs) = self.ingredients.get(&Ingredient::DRILL)?;
+        Some(format!("judged in {runs} of {} runs", self.runs))
+    }
+
     pub(crate) fn write_csv(&self, out: impl Write) -> io::Result<()> {
         let mut table = CsvWriter::new(out);
         table.write_row(COLUMNS)?;

@@ -176,7 +176,9 @@ impl ShardFile {
 
         let own_name = shard.format_file_name();
         if path.file_name().is_none_or(|name| name != &*own_name) {
-            return Err(damaged(&format!("it contains shard {shard}")));
+            return Err(damaged(&format!(
+                "it contains shard {shard}, whose file name is {own_name}"
+            )));
         }
 
         check_version(&lines.header, &shown)?;

@@ -52,6 +52,7 @@ impl SweepSummary {
             summary: self,
             atropos: env!("CARGO_PKG_VERSION"),
             digest_scheme: DIGEST_SCHEME,
+            search_version: scenario.version_of_search(),
             scenario: &scenario.name,
             protocol: &scenario.protocol,
             set: &scenario.overrides,
@@ -76,6 +77,8 @@ struct SweepFile<'a> {
     summary: &'a SweepSummary,
     atropos: &'static str,
     digest_scheme: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    search_version: Option<u64>,
     scenario: &'a str,
     protocol: &'a str,
     set: &'a [String],

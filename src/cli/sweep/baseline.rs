@@ -18,6 +18,7 @@ use crate::cli::run_options::{SeedRange, parse_percentage};
 use crate::report::csv_writer::decode_row;
 use crate::report::figures::name_counter_column;
 use crate::scenario::Scenario;
+use crate::scenario::draws::FIRST_VERSION;
 use crate::sweep::Record;
 
 const SUMMARY: &str = "sweep.json";
@@ -47,7 +48,7 @@ pub(super) struct EarlierRun {
     pub(super) counters: Vec<Option<u64>>,
 }
 
-/// The fields of `sweep.json` that every release writes.
+/// The fields of `sweep.json` that a baseline needs. Early releases lack the last two.
 #[derive(Deserialize)]
 struct EarlierSweep {
     scenario: String,
@@ -56,6 +57,7 @@ struct EarlierSweep {
     seeds: String,
     #[serde(default)]
     guided: bool,
+    search_version: Option<u64>,
 }
 
 impl BaselineOptions {
@@ -117,7 +119,7 @@ impl Baseline {
         };
         let counters =
             read_table(&table, range, add_run).map_err(|why| describe_damage(&table, why))?;
-        check_version(version, scenario)?;
+        check_version(earlier.search_version.or(version), scenario)?;
 
         Ok(Baseline {
             runs,
@@ -217,7 +219,7 @@ fn read_table(
                 add_run(record, values.collect());
             }
             _ => {
-                let message = format!("expected the row of seed {seed} in line {}", index + 2);
+                let message = format!("line {} is no valid row of seed {seed}", index + 2);
                 return Err(io::Error::other(message));
             }
         }
@@ -231,7 +233,10 @@ fn read_table(
 
 /// In another version of the search, the same number gives other faults and settings.
 fn check_version(earlier: Option<u64>, scenario: &Scenario) -> Result<(), String> {
-    if earlier == scenario.version_of_new_seeds() {
+    // Before version 3, a summary did not have the version of plain seeds.
+    let own = scenario.version_of_search();
+    let may_be_equal = scenario.version_of_new_seeds().is_none() && own < Some(FIRST_VERSION);
+    if earlier == own || (earlier.is_none() && may_be_equal) {
         return Ok(());
     }
 

@@ -371,10 +371,15 @@ impl CostChanges {
             .map(|counter| format!("{} {}", counter.name, format_change(counter.change)))
             .collect();
 
+        let within_bound = format!(
+            "worse, but within the `--bound` of {:.1} %",
+            100.0 * self.bound
+        );
+
         let mut notes = Vec::new();
         for (label, list) in [
             (
-                "worse, but within `--bound`",
+                within_bound.as_str(),
                 describe(CostResult::WithinBound).join(", "),
             ),
             ("better", describe(CostResult::Better).join(", ")),

@@ -647,7 +647,14 @@ impl<'a> ScenarioSweep<'a> {
     fn format_seed_range(&self) -> String {
         let first = self.plan.seeds.first;
 
-        match first.checked_add(self.seeds.runs) {
+        // A missing shard leaves a gap, so the finished seeds are no range.
+        let count = if self.missing_shards.is_empty() {
+            self.seeds.runs
+        } else {
+            self.plan.seeds.count
+        };
+
+        match first.checked_add(count) {
             Some(end) => format!("{first}..{end}"),
             None => format!("{first}..={}", u64::MAX),
         }
@@ -941,6 +948,7 @@ impl<'a> ScenarioSweep<'a> {
         ));
 
         lines.extend(self.pairs.summarize().map(|text| ("pairs", text)));
+        lines.extend(self.pairs.summarize_drills().map(|text| ("drills", text)));
 
         // The first sentence has the lost writes that no check has noticed.
         lines.push((

@@ -79,6 +79,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["scenario", "protocol", "set", "settings", "warnings"];
             /// the version of atropos and its digest scheme
             ["atropos", "digest_scheme"];
+            /// the version of the search; absent without swarm testing
+            ["search_version"];
             /// the range of finished seeds, in the format of `--seeds`
             ["seeds"];
             /// `true` in a guided sweep, otherwise absent

@@ -19,6 +19,7 @@ const REASONS: &[(&str, &[&str])] = &[
             "contestant",
             "digest",
             "digest_scheme",
+            "search_version",
             "measures_version",
             "complete",
             "outages_part_name",
