@@ -1,5 +1,5 @@
-//! Catches panics in the code of protocols, clients and models. A stack overflow still ends the
-//! process.
+//! Catches panics in the code of protocols, clients and models. A stack overflow is no panic: see
+//! `sweep/stack_overflow.rs`.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};

@@ -15,14 +15,18 @@ use std::time::Duration;
 use std::{hint, io, mem, ptr};
 
 use super::allocator::release_free_memory;
+use super::stack_overflow::catch_overflow_of_current_thread;
 
 const RUNNING: u8 = 0;
 const SIGNALLED: u8 = 1;
 const PAUSED: u8 = 2;
 const FROZEN: u8 = 3;
+const OVERFLOWED: u8 = 4;
 
 const POLL_INTERVAL: Duration = Duration::from_micros(200);
 const MAX_POLLS: u32 = 5_000;
+/// After a stack overflow, the thread waits this long for the watchdog.
+const MAX_WAIT: Duration = Duration::from_secs(5);
 
 struct Pause {
     state: AtomicU8,
@@ -58,6 +62,8 @@ impl ThreadHandle {
     ///
     /// The result must not outlive the current thread.
     pub(super) unsafe fn of_current_thread() -> Self {
+        catch_overflow_of_current_thread();
+
         ThreadHandle {
             // SAFETY: the function has no precondition.
             id: unsafe { libc::pthread_self() },
@@ -75,6 +81,20 @@ impl ThreadHandle {
 
             is_read.then(|| Duration::new(time.tv_sec as u64, time.tv_nsec as u32))
         }
+    }
+
+    pub(super) fn has_overflowed(&self) -> bool {
+        // SAFETY: the thread exists, and so do its variables.
+        unsafe { &*self.pause }.state.load(SeqCst) == OVERFLOWED
+    }
+
+    /// Returns true if the thread will never run again.
+    pub(super) fn freeze_after_overflow(&self) -> bool {
+        drop((io::stdout().lock(), io::stderr().lock()));
+        pass_through_shared_locks();
+
+        // SAFETY: the thread exists, and so do its variables.
+        unsafe { &*self.pause }.change(OVERFLOWED, FROZEN)
     }
 
     /// Returns true if the thread will never run again. `may_freeze` sees the paused thread.
@@ -131,6 +151,18 @@ fn install_signal_handler() -> libc::c_int {
         libc::sigaction(signal, &action, ptr::null_mut());
     });
     signal
+}
+
+/// For the handler of the fault. Returns unless the watchdog freezes the thread.
+pub(super) fn wait_after_overflow() {
+    PAUSE.with(|pause| {
+        pause.state.store(OVERFLOWED, SeqCst);
+
+        sleep(MAX_WAIT);
+        while !pause.change(OVERFLOWED, RUNNING) {
+            sleep(Duration::from_secs(3_600));
+        }
+    });
 }
 
 /// All signals are blocked, so no sleep fails and changes `errno`.

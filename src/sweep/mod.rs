@@ -28,6 +28,8 @@ mod pool;
 mod record;
 mod seeds;
 mod shard;
+#[cfg(target_os = "linux")]
+mod stack_overflow;
 mod statistics;
 mod summary;
 #[cfg(test)]

@@ -104,6 +104,7 @@ pub(super) struct WatchedRun {
     calls: *const HandlerCalls,
     /// The first tick that has seen the latest call.
     first_sample: Option<Sample>,
+    has_reported_overflow: bool,
 }
 
 // SAFETY: the pointers lead to atomics of a thread that outlives the value.
@@ -127,6 +128,7 @@ impl WatchedRun {
             thread: unsafe { ThreadHandle::of_current_thread() },
             calls: HandlerCalls::restart_count(),
             first_sample: None,
+            has_reported_overflow: false,
         }
     }
 
@@ -134,6 +136,10 @@ impl WatchedRun {
     pub(super) fn tick(&mut self) -> Option<u64> {
         /// The loop may allocate while the watchdog waits for its next tick.
         const ATTEMPTS_PER_TICK: usize = 16;
+
+        if self.thread.has_overflowed() {
+            return self.freeze_after_overflow();
+        }
 
         self.warn_if_silent();
         let call = self.find_endless_call()?;
@@ -144,6 +150,21 @@ impl WatchedRun {
         };
         let is_frozen = (0..ATTEMPTS_PER_TICK).any(|_| self.thread.try_to_freeze(may_freeze));
         is_frozen.then_some(call)
+    }
+
+    /// The warning comes first, because the process ends if the thread holds a lock.
+    fn freeze_after_overflow(&mut self) -> Option<u64> {
+        let run = &self.run;
+        if !std::mem::replace(&mut self.has_reported_overflow, true) {
+            (run.watchdog.warn)(&format!(
+                "seed {} has overflowed its stack: the protocol may have an endless recursion",
+                run.seed
+            ));
+        }
+
+        let call = self.find_running_call()?;
+        let is_in_watcher = run.activity.is_in_watcher.load(Ordering::SeqCst);
+        (!is_in_watcher && self.thread.freeze_after_overflow()).then_some(call)
     }
 
     fn warn_if_silent(&self) {
@@ -201,6 +222,14 @@ impl ThreadHandle {
 
     fn read_processor_time(&self) -> Option<Duration> {
         None
+    }
+
+    fn has_overflowed(&self) -> bool {
+        false
+    }
+
+    fn freeze_after_overflow(&self) -> bool {
+        false
     }
 
     fn try_to_freeze(&self, _: impl FnOnce() -> bool) -> bool {

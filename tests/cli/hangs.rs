@@ -63,6 +63,13 @@ fn use_processor(ms: i64) {
     while read_ms() < end {}
 }
 
+fn recurse(depth: u64) -> u64 {
+    if black_box(depth) == u64::MAX {
+        return 0;
+    }
+    black_box(recurse(depth + 1))
+}
+
 #[derive(Clone, Hash, Debug)]
 struct Ping;
 
@@ -111,6 +118,7 @@ impl Process for Looping {
     fn on_timer(&mut self, _: Tick, ctx: &mut Context<Self>) {
         let mut blocks = Vec::new();
         self.loop_if("timer", || {});
+        self.loop_if("recurses", || _ = recurse(0));
         self.loop_if("allocates", || blocks.push(vec![1_u8; 3_000]));
         self.loop_if("prints", || print!(""));
         self.loop_if("observes", || ctx.observe(1));
@@ -277,4 +285,15 @@ fn invalid_timeout_is_a_usage_error() {
     for timeout in ["soon", "0s"] {
         call_with_timeout(&create_folder(), "start", timeout, "run loop.toml").with(2);
     }
+}
+
+#[test]
+fn endless_recursion_is_unknown_and_the_sweep_goes_on() {
+    let sweep = "sweep loop.toml --seeds 0..5 --json";
+    let ended = call_with_timeout(&create_folder(), "recurses", "1h", sweep).with(3);
+    let lines: Vec<&str> = ended.out.lines().collect();
+
+    assert_eq!(lines.len(), 5, "{}", ended.out);
+    assert_eq!(read_hang(lines[2])["handler"], "on_timer");
+    assert!(ended.err.contains("seed 0x2 has overflowed its stack"));
 }
