@@ -554,3 +554,14 @@ fn overdrafts_are_no_aborts() {
     assert_eq!(count(&outcome, "aborts"), 0);
     assert_eq!((outcome.leader_terms, outcome.election), (0, None));
 }
+
+/// Many restarts move the clocks far ahead, and the last one sets a clock behind a committed version.
+#[test]
+fn refusal_after_a_restart_names_a_snapshot_that_can_commit() {
+    let text = crate::support::read_file("tests/cases/clock-behind-a-version.toml");
+    let registry = registry::Registry::builtin();
+    let scenario = registry.parse(&text).unwrap();
+    let outcome = registry.run(&scenario, scenario.forked_seed().seed, &mut ());
+
+    assert_eq!(outcome.verdict, Verdict::Valid, "{:?}", outcome.violation());
+}

@@ -284,6 +284,14 @@ impl Participant {
         );
 
         if let Err(reason) = branch.run_steps(server) {
+            // After a restart, the clock can be behind the latest version. The refusal must name a
+            // later snapshot, or each retry conflicts again.
+            if reason == AbortReason::Conflict {
+                for step in branch.steps.iter() {
+                    let (written_at, _) = server.ledger.read_latest(step.key());
+                    self.clock = self.clock.max(written_at);
+                }
+            }
             return self.refuse(txn, reason, server);
         }
 
