@@ -95,6 +95,9 @@ pub(super) struct PeerState {
     /// The number of consecutive heartbeat intervals without a response. Each heartbeat updates it,
     /// and resets it to 0 for a node that is not a member.
     pub(super) unanswered: u32,
+    /// The last slot of the latest resend, if its limit left proposals over. The acceptance of this
+    /// slot starts the next resend.
+    last_resent: Option<Slot>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -522,6 +525,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         if count > 0 {
             self.count_acceptance(from, first, count);
             self.apply_chosen_commands(ctx);
+            self.continue_resend(from, first.advance_by(count as usize - 1), ctx);
         }
 
         let Role::Leader(leader) = &mut self.role else {
@@ -666,8 +670,6 @@ impl<M: StateMachine> MultiPaxos<M> {
             .collect()
     }
 
-    /// If `peer` does not accept a proposal within a heartbeat interval, the leader resends the
-    /// proposal.
     fn send_heartbeat(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
         let Role::Leader(leader) = &self.role else {
             return;
@@ -676,49 +678,74 @@ impl<M: StateMachine> MultiPaxos<M> {
         let ballot = leader.ballot;
         let round = leader.reads.round;
         let chosen = self.applied;
+        let first = chosen.next().advance_by(leader.count_until_overdue(peer));
         let is_link_busy = ctx.link_load(peer).send_queue * 2 >= self.config.heartbeat_interval;
         if !leader.promises.nodes.contains(peer) {
             ctx.send(peer, Message::Prepare { ballot, chosen });
         }
 
-        let is_overdue = |proposed: &&PendingProposal<M::Command>| {
-            proposed.heartbeat + 1 < leader.heartbeats && !proposed.accepted_by.contains(peer)
-        };
-        let proposed = &leader.proposals;
-        let skip = proposed
-            .iter()
-            .position(|proposed| is_overdue(&proposed))
-            .unwrap_or(proposed.len());
-        let max = self.config.max_commands;
+        // Proposals may still wait for a busy link. An `Accept` without commands is a heartbeat.
+        if is_link_busy || !self.resend_overdue_proposals(peer, ctx) {
+            let heartbeat = Message::Accept {
+                ballot,
+                first,
+                commands: CommandBatch::None,
+                chosen,
+                round,
+            };
+            ctx.send(peer, heartbeat);
+        }
+    }
 
-        // Proposals may still wait for a busy link. An unresponsive node receives only one message
-        // per heartbeat interval.
-        let count = if is_link_busy {
-            0
-        } else if leader.peers[peer.index()].unanswered == 0 {
+    /// With one resend for each heartbeat, a window of `alpha` lost proposals could take seconds.
+    #[inline]
+    fn continue_resend(&mut self, peer: NodeId, accepted: Slot, ctx: &mut Context<Self>) {
+        if let Role::Leader(leader) = &mut self.role
+            && leader.peers[peer.index()].last_resent == Some(accepted)
+        {
+            self.resend_overdue_proposals(peer, ctx);
+        }
+    }
+
+    /// Returns false if no proposal is overdue.
+    fn resend_overdue_proposals(&mut self, peer: NodeId, ctx: &mut Context<Self>) -> bool {
+        let Role::Leader(leader) = &mut self.role else {
+            return false;
+        };
+
+        // An unresponsive node receives only one message per heartbeat interval.
+        let max = self.config.max_commands;
+        let is_responsive = leader.peers[peer.index()].unanswered == 0;
+        let limit = if is_responsive {
             max.max(self.limits.max_fetched)
         } else {
             max
         };
-        let overdue = proposed.range(skip..).take_while(is_overdue).take(count);
-        let overdue: Vec<Command<M::Command>> =
-            overdue.map(|proposed| proposed.command.clone()).collect();
-        let first = chosen.next().advance_by(skip);
 
-        // If no proposal is overdue, the leader sends an `Accept` without commands as a heartbeat.
-        for start in (0..overdue.len().max(1)).step_by(max) {
-            let first = first.advance_by(start);
-            let end = overdue.len().min(start + max);
-            let commands = CommandBatch::from(&overdue[start..end]);
+        let skip = leader.count_until_overdue(peer);
+        let first = self.applied.next().advance_by(skip);
+        let mut overdue = leader
+            .proposals
+            .range(skip..)
+            .take_while(|proposed| leader.is_overdue(proposed, peer))
+            .map(|proposed| proposed.command.clone());
+        let commands: Vec<_> = overdue.by_ref().take(limit).collect();
+
+        let has_more = is_responsive && overdue.next().is_some();
+        leader.peers[peer.index()].last_resent = has_more.then(|| first.advance_by(limit - 1));
+
+        for (index, batch) in commands.chunks(max).enumerate() {
             let accept = Message::Accept {
-                ballot,
-                first,
-                commands,
-                chosen,
-                round,
+                ballot: leader.ballot,
+                first: first.advance_by(index * max),
+                commands: CommandBatch::from(batch),
+                chosen: self.applied,
+                round: leader.reads.round,
             };
             ctx.send(peer, accept);
         }
+
+        !commands.is_empty()
     }
 }
 
@@ -738,6 +765,19 @@ impl<C: Clone> ReceivedPromises<C> {
 }
 
 impl<C: Clone> LeaderState<C> {
+    /// A proposal is overdue if `peer` has not accepted it within a whole heartbeat interval.
+    fn is_overdue(&self, proposed: &PendingProposal<C>, peer: NodeId) -> bool {
+        proposed.heartbeat + 1 < self.heartbeats && !proposed.accepted_by.contains(peer)
+    }
+
+    /// Counts the proposals before the first overdue one.
+    fn count_until_overdue(&self, peer: NodeId) -> usize {
+        let proposals = self.proposals.iter();
+        proposals
+            .take_while(|proposed| !self.is_overdue(proposed, peer))
+            .count()
+    }
+
     /// Ends a heartbeat interval. Only `receivers` are expected to respond.
     #[inline]
     fn count_unanswered_heartbeats(&mut self, receivers: NodeSet) {

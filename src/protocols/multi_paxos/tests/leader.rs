@@ -653,6 +653,36 @@ fn heartbeat_resends_unacknowledged_proposals() {
 }
 
 #[test]
+fn acceptance_of_a_limited_resend_starts_the_next_one() {
+    let config = MultiPaxosConfig {
+        max_commands: 2,
+        ..five_node_config()
+    };
+    let mut node = TestNode::start_as_elected_leader(config, &[1, 2]);
+    node.paxos.limits.max_fetched = 2;
+    for id in 0..5 {
+        node.send_request(id, KvRequest::OpenSession);
+    }
+
+    for _ in 0..2 {
+        node.receive_acceptances(&[1], 0, 0);
+        node.expire_timer(Timer::Heartbeat);
+    }
+    let batch = |first, count| vec![(first, vec![Command::OpenSession; count])];
+    assert_eq!(node.list_proposals_sent_to(1), batch(1, 2));
+
+    for (first, count, next) in [
+        (1, 2, batch(3, 2)),
+        (1, 2, vec![]),
+        (3, 2, batch(5, 1)),
+        (5, 1, vec![]),
+    ] {
+        node.receive_acceptances(&[1], first, count);
+        assert_eq!(node.list_proposals_sent_to(1), next, "after slot {first}");
+    }
+}
+
+#[test]
 fn leader_without_responses_of_a_quorum_steps_down() {
     let heartbeats = |responding: &[u32]| {
         let mut node = TestNode::start_as_elected_leader(five_node_config(), &[1, 2]);
