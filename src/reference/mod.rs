@@ -213,6 +213,11 @@ impl Reference {
 
         let all = self.list_all_topics();
         let topics = select_topics(&all, &query);
+        if topics.is_empty()
+            && let Some(topics) = find_failure_kind(&all, &query)
+        {
+            return (topics, NameMatch::Whole);
+        }
         if topics.is_empty() {
             return find_path_in_output(all, &query);
         }
@@ -330,6 +335,23 @@ fn select_topics<'r>(topics: &[Topic<'r>], name: &str) -> Vec<Topic<'r>> {
 }
 
 /// Finds a path in JSON, such as `losses.lost`, or the column of a protocol's counter.
+/// Explains a `failure_kind`, such as `drill/long-outage`. The kinds of an invariant have only the
+/// description of their check.
+fn find_failure_kind<'r>(topics: &[Topic<'r>], name: &str) -> Option<Vec<Topic<'r>>> {
+    let (check, kind) = name.split_once('/')?;
+    let kind = kind.strip_suffix("-in-extra-time").unwrap_or(kind);
+
+    let mut found = select_topics(topics, check);
+    found.retain(|topic| matches!(topic, Topic::Check(_)));
+    if found.is_empty() {
+        return None;
+    }
+
+    let of_kind = select_topics(topics, kind).into_iter();
+    found.extend(of_kind.filter(|topic| matches!(topic, Topic::OutputNames(_))));
+    Some(found)
+}
+
 fn find_path_in_output<'r>(mut topics: Vec<Topic<'r>>, path: &str) -> (Vec<Topic<'r>>, NameMatch) {
     topics.retain(|topic| {
         matches!(

@@ -10,6 +10,7 @@ mod messages;
 mod programs;
 mod run;
 mod sweep;
+mod violations;
 
 use std::sync::LazyLock;
 
@@ -19,13 +20,14 @@ use super::Reference;
 use crate::check::workloads::WorkloadAnomaly;
 use crate::report::figures::{Figure, FigureGroup};
 
-const TABLES: [&[OutputTable]; 6] = [
+const TABLES: [&[OutputTable]; 7] = [
     run::TABLES,
     sweep::TABLES,
     check::TABLES,
     compare::TABLES,
     counters::TABLES,
     programs::TABLES,
+    violations::TABLES,
 ];
 
 struct OutputTable {

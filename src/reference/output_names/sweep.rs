@@ -14,7 +14,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// the summary of all seeds
             ["sweep.json"];
             /// the [pairs](#pairs) of features, moments and faults that have met
-            ["pairs.csv"];
+            ["pairs.csv", "pairs"] as "{}";
             /// the [results of the run](results.md)
             [] as "a folder for each of the first 100 failing seeds";
             /// the rows of one [shard](#shards)
@@ -106,6 +106,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["baseline"];
             /// simulated time of all runs together
             ["sim_seconds"];
+            /// the sum of the digests in `sweep.csv`, modulo 2^64, in hexadecimal digits
+            ["digest_of_runs"];
             /// groups of failures of one kind: its name, the reason of the first failure, the
             /// number of failures, and their first seeds
             ["kinds": "failure_kind", "kind", "count", "seeds"];
