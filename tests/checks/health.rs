@@ -186,6 +186,15 @@ fn built_in_protocols_recover_from_rare_failovers() {
 }
 
 #[test]
+fn sessions_of_retries_are_no_large_journal() {
+    let text = include_str!("../cases/sessions-of-retries.toml");
+    let scenario = shipped::read_as("test", text, &[]).remove(0).scenario;
+    let outcome = registry::run(&scenario, scenario.seed, &mut ());
+
+    assert_eq!(outcome.status_of("retention-after-heal"), VALID);
+}
+
+#[test]
 fn few_clients_or_none_hide_no_elections() {
     for load in ["clients.rate=1", "clients.rate=0.3", "clients.count=0"] {
         for seed in ["seed=1", "seed=2"] {

@@ -13,6 +13,9 @@ const ALLOWANCE: JournalSize = JournalSize {
     bytes: 4_096,
 };
 
+/// The size of a session in a snapshot, with its last answer.
+const SESSION_BYTES: u64 = 32;
+
 /// A journal raises a suspicion at this multiple of its size at its first compaction.
 const SUSPICIOUS_RATIO: u64 = 2;
 
@@ -45,10 +48,16 @@ pub(super) fn judge(
         Err(why) => return Some(Health::NotJudged(why)),
     };
 
+    let session_bytes = SESSION_BYTES * count_possible_retries(phase);
     let mut health = Health::Healthy;
     for journal in suspects {
+        let size = JournalSize {
+            bytes: journal.size.bytes.saturating_sub(session_bytes),
+            ..journal.size
+        };
+
         match find_largest_size(&journal, &baseline.journals) {
-            (usual, _) if !exceeds(journal.size, MAX_RATIO, usual) => {
+            (usual, _) if !exceeds(size, MAX_RATIO, usual) => {
                 if has_piled_up(&journal) && baseline.journals[1].iter().any(has_piled_up) {
                     health = withhold_verdict(&journal);
                 }
@@ -59,6 +68,12 @@ pub(super) fn judge(
     }
 
     Some(health)
+}
+
+/// During an outage, each retry of a client can open a session, which only later sessions replace.
+fn count_possible_retries(phase: &CalmPhase<'_>) -> u64 {
+    let clients = &phase.scenario.clients;
+    u64::from(clients.clients) * (phase.start.as_ns() / clients.retry.as_ns().max(1))
 }
 
 pub(super) fn has_suspects(phase: &CalmPhase<'_>) -> bool {
