@@ -73,7 +73,7 @@ pub(crate) use shard::{ShardFile, ShardHeader, format_version};
 pub use statistics::Statistics;
 #[doc(hidden)]
 pub use statistics::{ElectionStatistics, MeasurementStatistics};
-pub(crate) use summary::SweepSummary;
+pub(crate) use summary::{DigestSum, SweepSummary};
 pub(crate) use trail::DigestTrail;
 #[doc(hidden)]
 pub use trail::EventDigestRecorder;

@@ -1,9 +1,11 @@
 //! The format of `sweep.json`. Its content is the same for any number of threads or shards.
 
+use std::fmt;
+
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::{EventCoverage, FailureKinds, HungSeed, Statistics};
+use super::{EventCoverage, FailureKinds, HungSeed, Record, Statistics};
 use crate::base::DIGEST_SCHEME;
 use crate::scenario::{RequiredEvent, Scenario};
 
@@ -18,6 +20,7 @@ pub(crate) struct SweepSummary {
     pub(crate) expected_failures: u64,
     pub(crate) mismatches: u64,
     pub(crate) sim_seconds: f64,
+    pub(crate) digest_of_runs: String,
     pub(crate) kinds: Vec<KindSummary>,
     pub(crate) sometimes: Vec<EventSummary>,
     pub(crate) low_coverage_faults: Vec<&'static str>,
@@ -34,6 +37,24 @@ pub(crate) struct SweepSummary {
     pub(crate) baseline: Option<Value>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) guided: bool,
+}
+
+/// Ties a summary to its table: the sum of the digests of all rows, modulo 2^64.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct DigestSum(u64);
+
+impl DigestSum {
+    /// A run that never ended may have no digest.
+    pub(crate) fn add(&mut self, run: &Record) {
+        let digest = u64::from_str_radix(&run.digest, 16).unwrap_or_default();
+        self.0 = self.0.wrapping_add(digest);
+    }
+}
+
+impl fmt::Display for DigestSum {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
 }
 
 impl SweepSummary {

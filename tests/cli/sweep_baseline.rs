@@ -175,6 +175,13 @@ fn unusable_baseline_is_an_error_before_any_run() {
     folder.write("before/small/sweep.csv", &table[..table.len() - 30]);
     rejects("small.toml --baseline before", "line 25");
 
+    folder
+        .atropos(&format!("{SWEEP} {SLOWER} --out slower"))
+        .with(0);
+    let foreign = folder.read("slower/small/sweep.csv");
+    folder.write("before/small/sweep.csv", foreign);
+    rejects("small.toml --baseline before", "not those of sweep.json");
+
     folder.write("before/small/sweep.json", "{");
     rejects("small.toml --baseline before", "sweep.json");
 }

@@ -19,7 +19,7 @@ use crate::report::csv_writer::decode_row;
 use crate::report::figures::name_counter_column;
 use crate::scenario::Scenario;
 use crate::scenario::draws::FIRST_VERSION;
-use crate::sweep::Record;
+use crate::sweep::{DigestSum, Record};
 
 const SUMMARY: &str = "sweep.json";
 
@@ -48,7 +48,7 @@ pub(super) struct EarlierRun {
     pub(super) counters: Vec<Option<u64>>,
 }
 
-/// The fields of `sweep.json` that a baseline needs. Early releases lack the last two.
+/// The fields of `sweep.json` that a baseline needs. Early releases lack the last three.
 #[derive(Deserialize)]
 struct EarlierSweep {
     scenario: String,
@@ -58,6 +58,7 @@ struct EarlierSweep {
     #[serde(default)]
     guided: bool,
     search_version: Option<u64>,
+    digest_of_runs: Option<String>,
 }
 
 impl BaselineOptions {
@@ -108,9 +109,11 @@ impl Baseline {
 
         let mut runs = BTreeMap::new();
         let mut version = None;
+        let mut digests = DigestSum::default();
         let table = summary.with_extension("csv");
         let add_run = |record: Record, counters| {
             version = record.forked_seed().version();
+            digests.add(&record);
             if contains(seeds, record.seed.0)
                 && let Some(costs) = read_costs(&record)
             {
@@ -119,6 +122,10 @@ impl Baseline {
         };
         let counters =
             read_table(&table, range, add_run).map_err(|why| describe_damage(&table, why))?;
+        if (earlier.digest_of_runs).is_some_and(|sum| sum != digests.to_string()) {
+            let why = format!("its runs are not those of {SUMMARY}");
+            return Err(describe_damage(&table, why));
+        }
         check_version(earlier.search_version.or(version), scenario)?;
 
         Ok(Baseline {

@@ -26,8 +26,8 @@ use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::run::{CaveatTally, unfold};
 use crate::scenario::LocatedError;
 use crate::sweep::{
-    Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, HungSeed, PairCoverage, Record,
-    Statistics, SweepSummary, UnusedFeature,
+    DigestSum, Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, HungSeed,
+    PairCoverage, Record, Statistics, SweepSummary, UnusedFeature,
 };
 
 /// Only this number of failures of a scenario get a result folder.
@@ -108,6 +108,7 @@ struct SeedCounts {
     panics: u64,
     lost_histories: u64,
     sim_seconds: f64,
+    digests: DigestSum,
     first_failure: Option<ForkedSeed>,
     first_unknown: Option<ForkedSeed>,
     kinds: FailureKinds,
@@ -122,6 +123,7 @@ impl SeedCounts {
         self.panics += u64::from(record.has_panicked());
         self.lost_histories += u64::from(record.has_lost_history());
         self.sim_seconds += record.ended.as_ns() as f64 / 1e9;
+        self.digests.add(record);
 
         match record.ending {
             Ending::Passed => {}
@@ -626,6 +628,7 @@ impl<'a> ScenarioSweep<'a> {
             expected_failures: self.seeds.expected_violations,
             mismatches: self.seeds.mismatches,
             sim_seconds: self.seeds.sim_seconds,
+            digest_of_runs: self.seeds.digests.to_string(),
             kinds: self.seeds.kinds.summarize(),
             sometimes: self
                 .observations

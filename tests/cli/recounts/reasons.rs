@@ -18,6 +18,7 @@ const REASONS: &[(&str, &[&str])] = &[
             "seeds_run",
             "contestant",
             "digest",
+            "digest_of_runs",
             "digest_scheme",
             "search_version",
             "measures_version",
