@@ -392,3 +392,18 @@ fn draws_of_built_in_protocols_are_valid() {
         }
     }
 }
+
+#[test]
+fn only_a_run_with_a_command_draws_the_drill_that_repeats_one() {
+    let scenario = read("raft", "");
+    let mut drills = 0;
+
+    for number in 0..200 {
+        let facts = list_facts(&scenario, number);
+        if facts.contains("check.drill = \"command\"") {
+            assert!(facts.contains("fault admin"), "seed {number}");
+            drills += 1;
+        }
+    }
+    assert!(drills > 0);
+}

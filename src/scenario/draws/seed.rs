@@ -70,6 +70,7 @@ impl Scenario {
         kinds.extend(settings.list_fault_kinds());
         selection.meet_requirements(&kinds, random);
         selection.drop_keys_without_effect();
+        selection.drop_drill_without_command(&settings.list_fault_kinds());
 
         settings
             .protocol

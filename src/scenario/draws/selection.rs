@@ -11,7 +11,7 @@ use crate::faults::swarm::{Swarm, scale_durations};
 use crate::faults::{KINDS, choose_item, is_clock_fault};
 use crate::scenario::effects::EffectScope;
 use crate::scenario::transactions::find_conflict_in_section;
-use crate::scenario::{Scenario, ValidationContext};
+use crate::scenario::{CheckSettings, Drill, Scenario, ValidationContext};
 use crate::workload::WorkloadConfig;
 
 /// Each seed multiplies all chances by one of these. Some bugs need many unusual settings, and
@@ -184,6 +184,16 @@ impl<'a> Selection<'a> {
                 Some(key) => self.reset_key(Table::Clients, key),
                 None => self.reset_key(Table::Protocol, problem.key),
             }
+        }
+    }
+
+    /// A drill can only repeat a command that the run has.
+    pub(super) fn drop_drill_without_command(&mut self, faults: &[&str]) {
+        let check = CheckSettings::from_settings(&self.tables[Table::Check as usize]);
+        let has_command = faults.contains(&"admin") || self.unavoidable.contains(&"admin");
+
+        if check.drill == Drill::Command && !has_command {
+            self.reset_key(Table::Check, "drill");
         }
     }
 
