@@ -206,7 +206,7 @@ fn describe_turning_point(run: &str, futures: &[FailingFutures]) -> Option<Strin
     // A point has few runs, so a single dip among likely points means nothing.
     let is_rise = |&last: &usize| {
         let earlier = futures[..=last].iter();
-        2 * earlier.filter(|point| is_unlikely(point)).count() > last
+        2 * earlier.filter(|point| is_unlikely(point)).count() > last + 1
     };
     let mut unlikely = (0..futures.len()).filter(|&index| is_unlikely(&futures[index]));
     let Some(last_unlikely) = unlikely.rfind(is_rise) else {
@@ -244,4 +244,27 @@ fn plot_futures(run: &str, futures: &[FailingFutures]) -> String {
 
 fn format_time(time: SimTime) -> String {
     time.since(SimTime::ZERO).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each number is the failing runs of ten, one second after the previous point.
+    fn describe(failing: &[u64]) -> String {
+        let point = |(second, &failing): (u64, &u64)| FailingFutures {
+            at: SimTime::from_ns(second * 1_000_000_000),
+            runs: 10,
+            failing,
+        };
+        let futures: Vec<_> = (0..).zip(failing).map(point).collect();
+        describe_turning_point("shrunk", &futures).unwrap()
+    }
+
+    #[test]
+    fn single_dip_is_no_turning_point() {
+        assert!(describe(&[0, 1, 9, 8, 7, 5, 10]).contains("from 2s on"));
+        assert!(describe(&[9, 8, 4, 10]).contains("from its start"));
+        assert!(describe(&[0, 9, 1]).contains("until its last event"));
+    }
 }

@@ -448,6 +448,17 @@ fn failure_of_every_seed_gets_no_pins() {
     let report = shrink(&folder, "--effort 1");
     assert_eq!(report["shrunk"]["pinned_draws"], 0, "{report:#}");
     assert!(report["ablation"]["failing_seeds"].as_u64() >= Some(90));
+
+    let file = report["file"].as_str().unwrap();
+    folder.atropos(&format!("sweep {file} --seeds 0..100 --out other"));
+    let files = folder.files("other");
+    let table = files.iter().find(|name| name.ends_with("sweep.csv"));
+    let table = folder.read(table.unwrap());
+    let digests = table.lines().skip(1).map(|row| row.split(',').nth(3));
+    assert_eq!(
+        report["ablation"]["distinct_runs"] == 1,
+        std::collections::BTreeSet::from_iter(digests).len() == 1
+    );
 }
 
 #[test]
