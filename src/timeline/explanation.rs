@@ -873,10 +873,10 @@ impl<'a> Explanation<'a> {
         if check.name == LIVENESS {
             let is_unanswered = |index: &usize| operations[*index].outcome == Completion::Info;
             let unanswered = || (0..operations.len()).filter(is_unanswered);
+            let failed_at = self.failed_at.unwrap_or(recording.period.end);
             let timed_out = unanswered().rfind(|&index| {
-                operations[index]
-                    .end
-                    .is_some_and(|end| end < recording.period.end)
+                let end = operations[index].end;
+                end.is_some_and(|end| end <= failed_at && end < recording.period.end)
             });
 
             if let Some(index) = timed_out.or_else(|| unanswered().next()) {
