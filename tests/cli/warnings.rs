@@ -376,3 +376,14 @@ fn late_faults_and_bugs_without_reads_get_a_warning() {
         ]
     );
 }
+
+#[test]
+fn rules_without_a_check_that_applies_them_get_a_warning() {
+    let text = "protocol='raft'\ncheck.rules=true";
+
+    let [warning] = &warn_about(text)[..] else {
+        panic!("expected one warning")
+    };
+    assert!(warning.contains("need `check.restart`"), "{warning}");
+    assert_eq!(warn_about(&format!("{text}\ncheck.restart=true")), [""; 0]);
+}
