@@ -75,6 +75,10 @@ def start_server(command: str, node: int, folder: Path) -> subprocess.Popen[byte
     command = command.replace("{{ address }}", f"10.1.0.{node + 1}")
     user = NOBODY if os.geteuid() == 0 else None
 
+    # Only the primary of PostgreSQL has a step in `prepare`.
+    if node == 0 and (folder / "prepare.sh").exists():
+        command = f"sh -c './prepare.sh && exec {command}'"
+
     return subprocess.Popen(
         shlex.split(move_to_loopback(command)),
         cwd=folder,
@@ -142,6 +146,7 @@ def run_outside(path: Path, hosts: Path, requests: list[Requests]) -> int:
 def compare(atropos: str, name: str, rate: int, seconds: int, folder: Path) -> None:
     path = EXAMPLES / SCENARIOS[name]
     settings = ["faults=[]", "servers.verify_determinism=false", f"clients.rate={rate}"]
+    settings += ["servers.await_ready=false"]
     flags = [str(path), *(f"--set={one}" for one in [*settings, f"duration={seconds}s"])]
 
     start = measure_children()
@@ -153,7 +158,8 @@ def compare(atropos: str, name: str, rate: int, seconds: int, folder: Path) -> N
         expected = sum(row["outcome"] == "ok" for row in csv.DictReader(table))
     requests = read_requests(folder / "run", tomllib.loads(path.read_text())["clients"]["count"])
 
-    save = [atropos, "replay", *flags, "--set=duration=1us", "--save-files", str(folder / "hosts")]
+    save = [atropos, "replay", *flags, "--set=duration=1us", "--set=servers.prepare=[]"]
+    save += ["--save-files", str(folder / "hosts")]
     subprocess.run(save, capture_output=True, check=False)
 
     start = measure_children()

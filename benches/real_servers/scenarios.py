@@ -102,6 +102,8 @@ def describe_servers(layout: Layout, series: Series, seconds: int, deadline_ms: 
     lines += [f"client = {json.dumps(str(HERE / 'etcd_client.py'))}"]
     lines += [f"client_arguments = {json.dumps(arguments)}"]
     lines += ['workload = "unique-ids"', "verify_determinism = false"]
+    # The measurement of the real cluster also counts its time from the start of the servers.
+    lines += ["await_ready = false"]
     lines += describe_network(layout, series)
 
     lines += ["", "[clients]", f"count = {len(series.members)}"]

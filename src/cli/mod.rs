@@ -17,6 +17,7 @@ mod compression;
 mod execution;
 mod exit_code;
 mod export;
+mod finding;
 mod generate;
 mod help;
 mod history_file;

@@ -14,6 +14,14 @@ use crate::registry::{Protocol, explain_missing_protocol};
 use crate::report::palette::escape_for_terminal;
 use crate::scenario::{ProtocolSpec, sections};
 
+const FILES_OF_CLIENT: [(&str, &str); 2] = [
+    ("client.py", include_str!("../reference/servers/client.py")),
+    (
+        "atropos_client.py",
+        include_str!("../../examples/servers/search/atropos_client.py"),
+    ),
+];
+
 /// Write a new scenario file, or a package for a protocol of your own
 #[derive(Debug, Args)]
 pub(super) struct NewArguments {
@@ -88,7 +96,9 @@ pub(super) fn create_scenario_or_package(
     })?;
 
     if args.protocol.as_deref() == Some("servers") {
-        create_client(&path.with_file_name("client.py"), session)?;
+        for (name, text) in FILES_OF_CLIENT {
+            create_file_of_client(&path.with_file_name(name), text, session)?;
+        }
     }
 
     Ok(writeln!(
@@ -97,10 +107,10 @@ pub(super) fn create_scenario_or_package(
     )?)
 }
 
-fn create_client(path: &Path, session: &mut CommandContext) -> Result<()> {
+fn create_file_of_client(path: &Path, text: &str, session: &mut CommandContext) -> Result<()> {
     let shown = escape_for_terminal(&path.to_string_lossy());
 
-    let outcome = match create_file(path, include_str!("../reference/servers/client.py")) {
+    let outcome = match create_file(path, text) {
         Ok(()) => "is written",
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             "already exists and was not changed"

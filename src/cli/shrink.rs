@@ -5,12 +5,14 @@ use std::cell::Cell;
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 
 use super::execution::{format_short_trace_line, report_nondeterminism};
+use super::finding::{self, Finding};
 use super::output::{find_program_name, quote_file_name};
 use super::run_options::parse_simulated_time;
 use super::scenario_file::{self, ReferencedFiles};
@@ -70,6 +72,7 @@ pub(super) struct ShrinkArguments {
 }
 
 const MILLION: u64 = 1_000_000;
+const SECONDS_PER_LINE: u64 = 30;
 
 pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContext) -> Result<()> {
     let (scenario, files) =
@@ -138,6 +141,17 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         let mut batch = FileBatch::new(&folder)?;
         write_timeline(&timeline, &run, &shrunk, &mut batch)?;
         save_report(batch, &report)?;
+    }
+
+    if small.servers().is_some() {
+        let finding = Finding {
+            scenario: &small,
+            text: &shrunk.text,
+            files: &files,
+            run: &run,
+            explanation: &explanation,
+        };
+        finding.save(&folder.join(finding::FOLDER))?;
     }
 
     let seconds = watch.elapsed_seconds();
@@ -369,6 +383,16 @@ fn print_result(
     let out = session.choose_output_stream();
     out.write_all(details.as_bytes())?;
 
+    let finding = folder.join(finding::FOLDER);
+    if finding.is_dir() {
+        writeln!(
+            out,
+            "{}{}",
+            style_text(FAINT, "finding   "),
+            finding.display()
+        )?;
+    }
+
     for (label, text) in [
         ("scenario  ", path.display().to_string()),
         ("timeline  ", page),
@@ -402,6 +426,19 @@ fn search_with_progress(
             .unwrap_or_else(|_| ProgressStyle::default_bar()),
     );
 
+    // A log has no bar, and gets a line now and then.
+    let prints_lines = bar.is_hidden() && !session.quiet;
+    let periods = AtomicU64::new(0);
+    let show = |message: String| {
+        let seconds = watch.elapsed_seconds() as u64;
+        let period = seconds / SECONDS_PER_LINE;
+
+        if prints_lines && periods.fetch_max(period, Ordering::Relaxed) < period {
+            let _ = writeln!(io::stderr(), "after {seconds} s: {message}");
+        }
+        bar.set_message(message);
+    };
+
     let environment = Environment {
         runner: session.runner,
         read: &|text| read_variant(protocols, scenario, files, text).ok(),
@@ -417,12 +454,12 @@ fn search_with_progress(
         report_progress: &|progress| match progress {
             Progress::Searching { runs, work, size } => {
                 bar.set_position(work);
-                bar.set_message(format!(
+                show(format!(
                     "{}; smallest: {size}",
                     pluralize(runs, "run", "runs")
                 ));
             }
-            Progress::Measuring => bar.set_message("trying other seeds for the report"),
+            Progress::Measuring => show("trying other seeds for the report".to_owned()),
             Progress::Restarting { max_work } => bar.set_length(max_work),
         },
     };
@@ -472,7 +509,7 @@ fn read_variant(
 
 /// Copies the files that `text` refers to, such as a latency matrix. Returns the text with the
 /// names of the copies.
-fn copy_referenced_files(
+pub(super) fn copy_referenced_files(
     text: &str,
     scenario: &Scenario,
     files: &ReferencedFiles,

@@ -10,8 +10,8 @@ use std::rc::Rc;
 
 use super::host_files::{copy_files, empty_folders_in_memory, read_log_files, write_system_files};
 use super::kernel::{
-    DeadPort, Devices, Disk, DiskEvent, DiskRules, Kernel, KernelLink, ProgramIndex, Segment,
-    SocketEvent, Sockets, SyncOutcome, find_ip_address,
+    DamageKind, DeadPort, Devices, Disk, DiskEvent, DiskImage, DiskRules, Kernel, KernelLink,
+    ProgramIndex, SdkOutput, Segment, SocketEvent, Sockets, SyncOutcome, find_ip_address,
 };
 use super::lockstep::SIGTERM;
 use super::servers::{CommandLine, HostSettings};
@@ -28,12 +28,15 @@ pub(crate) struct Host {
     events: Vec<HostEvent>,
     /// When and where the user wants a copy of the files.
     copy: Option<(SimTime, PathBuf)>,
+    start_of_run: SimTime,
 }
 
 struct Running {
     guest: Box<dyn Guest>,
     deadline: Option<SimTime>,
     inputs: VecDeque<Waiting>,
+    /// On the steady clock.
+    paused_until: SimTime,
 }
 
 enum Waiting {
@@ -68,6 +71,8 @@ pub(crate) enum HostEvent {
     Serves(ProgramIndex),
     /// A step of a connection.
     Note(String),
+    /// A line that a program has written for the SDKs of Antithesis.
+    SdkLine(ProgramIndex, String),
     /// What a fault has done to the files.
     Damage(String),
 }
@@ -91,6 +96,7 @@ impl Host {
         kernel.devices = Some(Devices {
             sockets: Sockets::new(find_ip_address(name), config.segment_bytes),
             disk: Disk::new(rules, &mut kernel.folder)?,
+            sdk_output: SdkOutput::create(&mut kernel.folder)?,
             programs: 0,
         });
 
@@ -99,15 +105,27 @@ impl Host {
                 name,
                 monotonic_offset: 0,
             },
-            copy: Inspection::find_current()
-                .copy
-                .filter(|_| name.as_node().is_some()),
+            copy: None,
+            start_of_run: SimTime::ZERO,
             programs: Vec::new(),
             kernel: Rc::new(RefCell::new(kernel)),
             rules,
             time: HostTime::default(),
             events: Vec::new(),
         })
+    }
+
+    /// The run that the user sees begins at `start`, in the simulated time of this host.
+    pub(crate) fn set_start_of_run(&mut self, start: SimTime) {
+        self.start_of_run = start;
+        self.access(|devices| devices.disk.set_start_of_run(start));
+
+        let copy = Inspection::find_current().copy;
+        self.copy = copy.map(|(at, folder)| (start + at.since(SimTime::ZERO), folder));
+    }
+
+    pub(crate) fn read_steady_clock(&self) -> SimTime {
+        self.time.steady
     }
 
     /// By default, a program may have the memory that the host claims to have.
@@ -167,6 +185,7 @@ impl Host {
                     guest,
                     deadline: None,
                     inputs: [Waiting::Start { seed }].into(),
+                    paused_until: SimTime::ZERO,
                 });
             }
             Err(failure) => self.events.push(HostEvent::Ended(index, failure, None)),
@@ -175,6 +194,17 @@ impl Host {
 
     pub(crate) fn has_programs(&self) -> bool {
         self.programs.iter().any(Option::is_some)
+    }
+
+    pub(crate) fn is_running(&self, index: ProgramIndex) -> bool {
+        matches!(self.programs.get(index), Some(Some(_)))
+    }
+
+    /// As after SIGSTOP, the kernel goes on acknowledging segments. `until` is on the steady clock.
+    pub(crate) fn pause(&mut self, index: ProgramIndex, until: SimTime) {
+        if let Some(Some(program)) = self.programs.get_mut(index) {
+            program.paused_until = program.paused_until.max(until);
+        }
     }
 
     pub(crate) fn is_listening(&self, index: ProgramIndex) -> bool {
@@ -241,6 +271,7 @@ impl Host {
 
             while let Some(input) = self.programs[index]
                 .as_mut()
+                .filter(|one| one.paused_until <= now)
                 .and_then(|one| one.inputs.pop_front())
             {
                 self.take_turn(index, &input);
@@ -271,11 +302,8 @@ impl Host {
             };
 
             let is_due = !program.inputs.is_empty() || self.kernel.borrow_mut().has_news(index);
-            deadlines.push(if is_due {
-                Some(SimTime::ZERO)
-            } else {
-                program.deadline
-            });
+            let deadline = is_due.then_some(SimTime::ZERO).or(program.deadline);
+            deadlines.push(deadline.map(|at| at.max(program.paused_until)));
         }
         deadlines.push((!self.events.is_empty()).then_some(SimTime::ZERO));
 
@@ -288,9 +316,19 @@ impl Host {
         self.access_disk(|disk, kernel| disk.install(path, text.as_bytes(), &mut kernel.folder))
     }
 
+    pub(crate) fn take_image(&self) -> io::Result<DiskImage> {
+        self.access_disk(|disk, kernel| disk.take_image(&kernel.folder))
+    }
+
+    /// The disk must be empty.
+    pub(crate) fn install_image(&mut self, image: &DiskImage) -> io::Result<()> {
+        self.access_disk(|disk, kernel| disk.install_image(image, &mut kernel.folder))
+    }
+
     pub(crate) fn replace_disk(&mut self) -> io::Result<()> {
         self.access_disk(|disk, kernel| {
             *disk = Disk::new(self.rules, &mut kernel.folder)?;
+            disk.set_start_of_run(self.start_of_run);
             Ok(())
         })
     }
@@ -317,13 +355,13 @@ impl Host {
         Ok([changes - torn, torn])
     }
 
-    pub(crate) fn corrupt_disk(&mut self, draws: &mut impl Draw) -> io::Result<()> {
-        if let Some((path, offset)) =
-            self.access_disk(|disk, kernel| disk.corrupt(&kernel.folder, draws))?
-        {
-            let note = format!("a bit of `{path}` has flipped at the offset {offset}");
-            self.events.push(HostEvent::Damage(note));
-        }
+    pub(crate) fn damage_disk(
+        &mut self,
+        kind: DamageKind,
+        draws: &mut impl Draw,
+    ) -> io::Result<()> {
+        let note = self.access_disk(|disk, kernel| disk.damage(kind, &kernel.folder, draws))?;
+        self.events.extend(note.map(HostEvent::Damage));
         Ok(())
     }
 
@@ -406,6 +444,10 @@ impl Host {
             }));
         self.events
             .extend(devices.disk.events.drain(..).map(HostEvent::Disk));
+
+        let lines = devices.sdk_output.lines.drain(..);
+        self.events
+            .extend(lines.map(|(index, line)| HostEvent::SdkLine(index, line)));
     }
 
     fn access<T>(&self, act: impl FnOnce(&mut Devices) -> T) -> T {

@@ -52,7 +52,7 @@ mod wire;
 pub(crate) use child::abandon_current_turns;
 pub(crate) use host::{Host, HostEvent, HostTime};
 pub(crate) use inspection::Inspection;
-pub(crate) use kernel::{DiskEvent, Segment, SyncOutcome, find_host, find_ip_address};
+pub(crate) use kernel::{DiskEvent, DiskImage, Segment, SyncOutcome, find_host, find_ip_address};
 pub(crate) use language::RunnerKind;
 pub(crate) use lockstep::{
     End, Guest, GuestFailure, Input, MIN_SLEEP, Output, START_OF_RUN_NS, Turn,
@@ -60,7 +60,7 @@ pub(crate) use lockstep::{
 pub(crate) use log::NodeLog;
 pub(crate) use program::{Program, check_environment};
 pub(crate) use repetition::repeat_with_other_processes;
-pub(crate) use servers::{CommandLine, ServerConfig, name_in_program_folder};
+pub(crate) use servers::{CommandLine, ServerConfig, Tolerance, name_in_program_folder};
 #[cfg(feature = "wasm")]
 pub(crate) use wasm::announce_compilations;
 

@@ -3,9 +3,11 @@
 use std::convert::Infallible;
 use std::path::PathBuf;
 
-use super::kernel::{FileSystemKind, KernelLink};
+use super::kernel::{DamageKind, FileSystemKind, KernelLink};
 use super::{Guest, GuestFailure};
-use crate::base::keys::{KeyKind, ProgramFile, SettingType, SettingValue, Settings, settings};
+use crate::base::keys::{
+    KeyKind, ProgramFile, SettingType, SettingValue, Settings, choices, settings,
+};
 use crate::base::{Address, SimDuration};
 
 settings! {
@@ -17,9 +19,34 @@ settings! {
         /// is required.
         pub(crate) processes: Vec<String> = Vec::new(), KeyKind::Texts;
         /// The files in the working folder of each host, as a table from their paths to templates.
-        /// A template can use `name`, `address`, `id`, `hosts` and `bin` in the syntax of Jinja, as
-        /// in `bind {{ address }}`.
-        pub(crate) files: HostFiles = HostFiles::default(), KeyKind::ProtocolSettings;
+        /// A template can use `name`, `address`, `id`, `hosts`, `bin` and the `variables` in the
+        /// syntax of Jinja, as in `bind {{ address }}`.
+        pub(crate) files: NamedTexts = NamedTexts::default(), KeyKind::ProtocolSettings;
+        /// Further variables of the templates, as a table from their names to texts. Of a list of
+        /// texts, swarm testing draws one, and other runs use the first.
+        pub(crate) variables: NamedTexts = NamedTexts::default(), KeyKind::ProtocolSettings;
+        /// Commands that each host runs one after another on its empty disk, such as `initdb db`.
+        /// They run once, and all seeds get a durable copy of their files.
+        pub(crate) prepare: Vec<String> = Vec::new(), KeyKind::Texts;
+        /// Commands that the first host runs one after another to form the cluster, once the
+        /// `processes` have started. Each is repeated until it exits with 0. Clients wait for them.
+        pub(crate) form: Vec<String> = Vec::new(), KeyKind::Texts;
+        /// If true, the cluster starts before the run, without faults. The run and its times begin
+        /// when all clients have answered `init`. The key `form` has the same effect.
+        pub(crate) await_ready: bool = const { false };
+        /// Time that the cluster gets to become ready before the run, and that `prepare` gets.
+        pub(crate) ready_timeout: SimDuration = "60s", KeyKind::TIMEOUT;
+        /// The commands of an operator, as a table from their names to templates. The fault `admin`
+        /// runs one on its target. `peer` is the host that follows the name, or any other one.
+        pub(crate) commands: NamedTexts = NamedTexts::default(), KeyKind::ProtocolSettings;
+        /// The names of the `commands` that remove `peer` from the cluster. Its processes may then
+        /// exit.
+        pub(crate) removals: Vec<String> = Vec::new(), KeyKind::Texts;
+        /// The further faults that swarm testing injects since edition 2, because the servers
+        /// promise to survive them: `disk-errors`, `lost-disks`, `torn-sectors`, `flipped-bits`,
+        /// `truncated-files`, `misplaced-blocks` and `clock-faults`. The fault `bit_rot` causes one
+        /// of the three kinds of damage in this list, by default a flipped bit.
+        pub(crate) tolerates: Vec<String> = Vec::new(), KeyKind::Texts;
         /// Path of a server that is not installed, relative to the folder of the scenario. A command
         /// names it as `{{ bin }}`.
         pub(crate) bin: Option<ProgramFile> = None, KeyKind::Program;
@@ -38,16 +65,19 @@ settings! {
         /// that is a violation, unless the process has met an error of the disk.
         pub(crate) restart_after: Option<SimDuration> = None, KeyKind::TIMEOUT;
         /// The rules by which changes of files become durable.
-        pub(super) file_system: FileSystemKind = "ext4";
+        pub(crate) file_system: FileSystemKind = "ext4";
         /// Size of the disk of each host.
-        pub(super) disk_bytes: u64 = 1_073_741_824, KeyKind::count(1..=1 << 36, "bytes");
+        pub(crate) disk_bytes: u64 = 1_073_741_824, KeyKind::count(1..=1 << 36, "bytes");
         /// Maximum number of bytes in a segment of TCP. With smaller segments, reads more often
         /// return a part of a message, and runs take longer.
+        #[draw(values = [200, 1448], chance = 0.15)]
         pub(super) segment_bytes: usize = 16_384, KeyKind::count(1..=1 << 20, "bytes");
         /// Number of processors that a program sees. One thread runs at a time in any case.
+        #[draw(values = [1, 4], chance = 0.3)]
         pub(super) cpus: u32 = 2, KeyKind::count(1..=64, "processors");
         /// If true, another thread can take over at each system call, allocation or lock, and a
         /// thread can stall for up to 3 ms. Otherwise a thread runs until it waits or yields.
+        #[draw(values = [false], chance = 0.15)]
         pub(crate) preemption: bool = true;
         /// Processor time after which a process that does not become idle ends the run with the
         /// verdict `unknown`.
@@ -56,11 +86,53 @@ settings! {
     pub(crate) fn from_settings(settings: &Settings) -> Self;
 }
 
-/// The path and the template of each file.
-#[derive(Clone, PartialEq, Default, Debug)]
-pub(crate) struct HostFiles(pub(crate) Vec<(&'static str, String)>);
+choices! {
+    /// The values of `servers.tolerates`.
+    pub(crate) enum Tolerance {
+        /// Syncs fail, and disks fill up.
+        DiskErrors = "disk-errors",
+        /// A host gets an empty disk.
+        LostDisks = "lost-disks",
+        /// A crash tears a page.
+        TornSectors = "torn-sectors",
+        /// A bit of a synced file flips.
+        FlippedBits = "flipped-bits",
+        /// A synced file loses its end.
+        TruncatedFiles = "truncated-files",
+        /// A block of a synced file gets the content of another block.
+        MisplacedBlocks = "misplaced-blocks",
+        /// Clocks differ, step, drift and stop.
+        ClockFaults = "clock-faults",
+    }
+}
 
-impl SettingType for HostFiles {
+impl Tolerance {
+    /// Names the kinds of fault that the promise permits.
+    pub(crate) fn list_faults(self) -> &'static [&'static str] {
+        match self {
+            Tolerance::DiskErrors => &["fail_sync", "full_disk"],
+            Tolerance::LostDisks => &["replace"],
+            Tolerance::TornSectors => &["torn"],
+            Tolerance::FlippedBits | Tolerance::TruncatedFiles | Tolerance::MisplacedBlocks => {
+                &["bit_rot"]
+            }
+            Tolerance::ClockFaults => &["step_clock", "drift_clock", "stop_clock"],
+        }
+    }
+}
+
+/// The names of a table, each with its text. A list stands for its first text.
+#[derive(Clone, PartialEq, Default, Debug)]
+pub(crate) struct NamedTexts(pub(crate) Vec<(&'static str, String)>);
+
+impl NamedTexts {
+    pub(crate) fn find(&self, name: &str) -> Option<&str> {
+        let (_, text) = self.0.iter().find(|(own, _)| *own == name)?;
+        Some(text)
+    }
+}
+
+impl SettingType for NamedTexts {
     type Literal = Infallible;
 
     fn from_literal(none: Infallible) -> Self {
@@ -69,16 +141,17 @@ impl SettingType for HostFiles {
 
     fn get(settings: &Settings, key: &str) -> Option<Self> {
         let table = settings.table(key)?;
-        let files = table.iter().filter_map(|(path, value)| match value {
-            SettingValue::Text(template) => Some((path, template.clone())),
+        let texts = table.iter().filter_map(|(name, value)| match value {
+            SettingValue::Text(text) => Some((name, text.clone())),
+            SettingValue::Texts(texts) => Some((name, texts.first()?.clone())),
             _ => None,
         });
 
-        Some(HostFiles(files.collect()))
+        Some(NamedTexts(texts.collect()))
     }
 }
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct CommandLine {
     /// Precede the program, as `NAME=VALUE`.
     pub(crate) variables: Vec<String>,
@@ -99,6 +172,27 @@ pub(super) struct HostSettings {
 }
 
 impl ServerConfig {
+    pub(crate) fn list_tolerances(&self) -> impl Iterator<Item = Tolerance> {
+        let names = self.tolerates.iter();
+        names.filter_map(|name| Tolerance::from_name(name))
+    }
+
+    /// The list is never empty.
+    pub(crate) fn list_kinds_of_damage(&self) -> Vec<DamageKind> {
+        let kinds = self.list_tolerances().filter_map(|one| match one {
+            Tolerance::FlippedBits => Some(DamageKind::FlippedBit),
+            Tolerance::TruncatedFiles => Some(DamageKind::Truncation),
+            Tolerance::MisplacedBlocks => Some(DamageKind::MisplacedBlock),
+            _ => None,
+        });
+
+        let kinds = Vec::from_iter(kinds);
+        if kinds.is_empty() {
+            return vec![DamageKind::FlippedBit];
+        }
+        kinds
+    }
+
     pub(crate) fn describe_client(&self) -> Option<CommandLine> {
         let client = self.client.as_ref()?;
 

@@ -70,6 +70,12 @@ use crate::process::OpenWork;
 /// The name of the check that fails if a program or a server ends unasked.
 pub(crate) const PROGRAM_CHECK: &str = "program";
 
+pub(crate) const ASSERTIONS: CheckSpec = CheckSpec {
+    name: "assertions",
+    doc: "No real server or client reports a false `always`, or reaches an `unreachable`, in the \
+          format of the SDKs of Antithesis.",
+};
+
 /// Checks the observations that nodes report with `ctx.observe`.
 ///
 /// ```

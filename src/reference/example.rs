@@ -64,6 +64,12 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "program.environment" | "servers.environment" => "[\"RUST_LOG=debug\"]",
         "servers.processes" => "[\"redis-server --protected-mode no\"]",
         "servers.files" => "{ \"redis.conf\" = \"bind {{ address }}\" }",
+        "servers.prepare" => "[\"initdb db\"]",
+        "servers.form" => "[\"admin-tool init\"]",
+        "servers.commands" => "{ remove = \"admin-tool remove {{ peer.name }}\" }",
+        "servers.removals" => "[\"remove\"]",
+        "servers.tolerates" => "[\"disk-errors\"]",
+        "servers.variables" => "{ appendfsync = \"always\" }",
         "servers.bin" => "\"target/release/server\"",
         "servers.client" => "\"client.py\"",
         "contestant.name" => "\"today\"",
@@ -198,7 +204,7 @@ impl Reference {
     /// Returns a protocol that runs programs, if no other kind of protocol has `topic`.
     fn find_protocol_of_programs(&self, topic: &Topic) -> Option<&ProtocolSpec> {
         let has_topic = |protocol: &&ProtocolSpec| match topic {
-            Topic::Protocol(other) => other.name == protocol.name,
+            Topic::Protocol(other) | Topic::Command(other, _) => other.name == protocol.name,
             Topic::Message(_, kind) => protocol.message_kinds.contains(kind),
             Topic::Section(entry) | Topic::Key(entry, _) => entry.section.name == protocol.name,
             Topic::Check(check) => list_protocol_checks(protocol).any(|own| own.name == check.name),
@@ -320,6 +326,7 @@ impl Reference {
                     "arrivals" | "in_flight" => "rate",
                     "core" | "stop_at_recovery" => "after",
                     "nodes" | "since" => "set",
+                    "removals" => "commands",
                     _ => "",
                 };
 

@@ -17,8 +17,9 @@ use crate::scenario::sections::{
     CONTESTANT, EXPECT, MAX_NODES, SHARED, SHARED_BY_VARIANTS, VARIANT, VERDICTS,
 };
 use crate::scenario::{
-    DURATION_UNITS, MAX_LATENCY, MAX_LATENCY_SHAPE, ProtocolSpec, RequiredEvent, ScenarioSection,
-    SectionRepetition, convert_toml_to_json, is_name_protocol_specific, list_valid_names,
+    DURATION_UNITS, MAX_LATENCY, MAX_LATENCY_SHAPE, NodeKind, ProtocolSpec, RequiredEvent,
+    ScenarioSection, SectionRepetition, convert_toml_to_json, is_name_protocol_specific,
+    list_valid_names,
 };
 
 type SchemaProperties = Map<String, Value>;
@@ -312,11 +313,7 @@ impl Reference {
             } }),
             KeyKind::Contestants => create_unique_list_schema(&json!({ "type": "string" }), 1),
             KeyKind::Choice(valid_names) => json!({ "enum": valid_names }),
-            KeyKind::Name(ScenarioItem::Command) => create_command_schema(
-                self.protocols
-                    .iter()
-                    .flat_map(|protocol| protocol.admin_commands),
-            ),
+            KeyKind::Name(ScenarioItem::Command) => create_command_schema(self.protocols.iter()),
             KeyKind::Name(of) => self.create_item_schema(of),
             KeyKind::Names(of) => {
                 // The scenario reader rejects an empty list of consistency levels or measurements.
@@ -423,7 +420,7 @@ fn create_protocol_value_schema(protocol: &ProtocolSpec, kind: KeyKind) -> Optio
     let valid_names = list_valid_names(of, std::slice::from_ref(protocol));
     let names: Vec<(&str, &str)> = valid_names.into_iter().map(|name| (name, "")).collect();
     is_name_protocol_specific(of).then(|| match kind {
-        KeyKind::Name(ScenarioItem::Command) => create_command_schema(protocol.admin_commands),
+        KeyKind::Name(ScenarioItem::Command) => create_command_schema([protocol]),
         KeyKind::Name(_) => create_name_schema(&names),
         KeyKind::MomentCondition => {
             let name = create_name_schema(&names);
@@ -453,11 +450,21 @@ fn create_unique_list_schema(item: &Value, min: usize) -> Value {
     json!({ "type": "array", "items": item, "minItems": min, "uniqueItems": true })
 }
 
-fn create_command_schema<'c>(commands: impl IntoIterator<Item = &'c AdminCommand>) -> Value {
-    let mut patterns: Vec<String> = commands
-        .into_iter()
-        .map(AdminCommand::command_regex)
-        .collect();
+fn create_command_schema<'p>(protocols: impl IntoIterator<Item = &'p ProtocolSpec>) -> Value {
+    let mut patterns = Vec::new();
+    for protocol in protocols {
+        // The scenario of real servers names its own commands.
+        if protocol.node_kind() == NodeKind::Servers {
+            return json!({ "type": "string" });
+        }
+        patterns.extend(
+            protocol
+                .admin_commands
+                .iter()
+                .map(AdminCommand::command_regex),
+        );
+    }
+
     let mut seen = BTreeSet::new();
     patterns.retain(|pattern| seen.insert(pattern.clone()));
     if patterns.is_empty() {

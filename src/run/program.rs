@@ -12,10 +12,11 @@ use crate::check::workloads::{
 use crate::check::{CheckReport, FirstViolation, HistoryModel, ReachedLimit, Verdict};
 use crate::guest::NodeLog;
 use crate::history::{Completion, Function, HistoryOperation, OutcomeCounts};
+use crate::monitor::ASSERTIONS;
 use crate::scenario::Scenario;
 use crate::workload::{
-    ClientAccount, DeadServer, HeldOutput, MaelstromConfig, MessageCounts, OperationClass,
-    ServerAccount,
+    AssertionAccount, ClientAccount, DeadServer, HeldOutput, MaelstromConfig, MessageCounts,
+    OperationClass, ServerAccount,
 };
 
 const WORKLOAD: CheckSpec = CheckSpec {
@@ -57,6 +58,7 @@ pub struct ProgramReport {
     reached_limit: Option<String>,
     /// With the name of the program.
     held_output: Option<(HeldOutput, String)>,
+    assertions: AssertionAccount,
 }
 
 impl ProgramReport {
@@ -81,11 +83,17 @@ impl ProgramReport {
             refusal,
             reached_limit: None,
             held_output: None,
+            assertions: AssertionAccount::default(),
         }
     }
 
     pub(crate) fn with_held_output(mut self, held_output: Option<(HeldOutput, String)>) -> Self {
         self.held_output = held_output;
+        self
+    }
+
+    pub(crate) fn with_assertions(mut self, assertions: AssertionAccount) -> Self {
+        self.assertions = assertions;
         self
     }
 
@@ -178,7 +186,8 @@ impl ProgramReport {
             return;
         }
 
-        let is_complete = is_complete && !self.has_reached_limit();
+        let is_cut = self.has_reached_limit() || self.assertions.failure.is_some();
+        let is_complete = is_complete && !is_cut;
         self.is_complete = is_complete;
         if let Some(detail) = self.reached_limit.clone() {
             outcome.causes.push(Cause::new(LIMITS, "servers"));
@@ -216,6 +225,7 @@ impl ProgramReport {
         }
 
         self.explain_held_output(outcome);
+        self.withhold_verdict_of_assertions(outcome);
 
         for warning in self.list_warnings() {
             outcome
@@ -256,6 +266,18 @@ impl ProgramReport {
                 Some(text) => format!("{text}; {program} {evidence}"),
                 None => format!("{program} {evidence}"),
             });
+        }
+    }
+
+    /// A line that cannot be read may hide a failure.
+    fn withhold_verdict_of_assertions(&self, outcome: &mut Outcome) {
+        let mut valid = (outcome.checks.iter_mut()).filter(|check| check.verdict == Verdict::Valid);
+
+        if let Some(why) = &self.assertions.unreadable
+            && let Some(check) = valid.find(|check| check.name == ASSERTIONS.name)
+        {
+            check.verdict = Verdict::Unknown;
+            check.detail = Some(why.clone());
         }
     }
 
@@ -330,10 +352,17 @@ impl ProgramReport {
                 "process_restarts",
                 of_hosts.map(|hosts| hosts.process_restarts),
             ),
+            (
+                "ready_after_ms",
+                of_hosts.and_then(|hosts| Some(hosts.ready_after?.as_ns() / 1_000_000)),
+            ),
         ];
+
+        let requirements = self.assertions.requirements.iter();
         counters
             .into_iter()
             .filter_map(|(name, count)| Some((name, count?)))
+            .chain(requirements.map(|(one, count)| (one.name_counter(), *count)))
             .collect()
     }
 
@@ -371,9 +400,15 @@ impl ProgramReport {
 
     /// Returns what the clients of servers have failed to try. Their history then proves too little.
     fn explain_missing_requests(&self, scenario: &Scenario) -> Option<String> {
-        let ready = &self.servers.as_ref()?.ready_clients;
+        let servers = self.servers.as_ref()?;
+        let ready = &servers.ready_clients;
         let clients = scenario.clients.clients;
 
+        if let Some((node, step)) = servers.open_steps.first_key_value() {
+            return Some(format!(
+                "the command {step} has not succeeded within `ready_timeout`: see {node}.log"
+            ));
+        }
         if ready.is_empty() {
             let text = "no client has answered `init`, so the cluster was never ready: see n0.log and \
                         c0.log, and check that the client flushes its output";

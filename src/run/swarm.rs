@@ -129,6 +129,9 @@ fn draw_random_settings(scenario: &Scenario, swarm: &Swarm, seed: Seed) -> Scena
     for at in [early_end, all_faults_end].into_iter().flatten() {
         unfolded.end_faults_early(at);
     }
+    if declared.is_some() && scenario.servers().is_some() {
+        unfolded.end_workload_with_faults();
+    }
 
     unfolded
 }

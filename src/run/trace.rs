@@ -76,6 +76,13 @@ pub trait Watcher {
         digests.iter().all(|digest| self.on_event(*digest))
     }
 
+    /// An event has occurred before the run, in the startup of real servers. If the function returns
+    /// false, the startup ends.
+    #[doc(hidden)]
+    fn on_hidden_event(&mut self) -> bool {
+        true
+    }
+
     /// If the watcher has ended the run because of a limit, describes the limit. The verdict is
     /// then `unknown`.
     fn describe_reached_limit(&self) -> Option<String> {

@@ -16,8 +16,8 @@ use super::pins::is_pin_section;
 use super::sections::{MAX_NODES, list_sections};
 use super::sources::{ScenarioFiles, SourceFile};
 use super::{
-    Diagnostic, FileOpener, NodeKind, OBSERVATIONS, PrivatePart, ProtocolSpec, Reader,
-    SectionSettings, sections,
+    Diagnostic, FileOpener, OBSERVATIONS, PrivatePart, ProtocolSpec, Reader, SectionSettings,
+    sections,
 };
 use crate::base::keys::{
     CheckSpec, Key, KeyKind, KeyProblem, Moment, ReferencedFile, ScenarioItem, Section,
@@ -456,19 +456,17 @@ impl<'p> Decoder<'p> {
             Some(range) if value.get_ref().as_str().is_some_and(is_word) => {
                 self.report_unexpected_value(value, range)
             }
-            _ if self.is_table_of_files(key) => {
-                self.decode_host_files(value).map(SettingValue::Table)
+            _ if self.is_table_of_texts(key) => {
+                self.decode_named_texts(value).map(SettingValue::Table)
             }
             _ => self.decode_value(key.kind, value),
         }
     }
 
-    /// True for `servers.files`, whose table has paths instead of keys. `KeyKind` cannot grow.
-    fn is_table_of_files(&self, key: &Key) -> bool {
-        let has_servers = |protocol: &ProtocolSpec| protocol.node_kind() == NodeKind::Servers;
-
+    /// True for a key such as `servers.files`, whose table has any names. `KeyKind` cannot grow.
+    fn is_table_of_texts(&self, key: &Key) -> bool {
         key.kind == KeyKind::ProtocolSettings
-            && self.protocol.is_some_and(has_servers)
+            && self.has_servers()
             && ServerConfig::KEYS.iter().any(|own| own.is(key))
     }
 

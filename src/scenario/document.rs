@@ -61,7 +61,7 @@ impl<'p> Decoder<'p> {
             ..ValidationContext::default()
         };
 
-        let clients = self.read_client_settings(&mut clients_table, &context);
+        let mut clients = self.read_client_settings(&mut clients_table, &context);
         let links = list_tables_for_all_links(&network, nodes);
         let tables = [&links[..], &[&disk_table, &node, &placement.table]].concat();
         let own = self.decode_protocol_section(&context, &tables);
@@ -74,6 +74,12 @@ impl<'p> Decoder<'p> {
         }
 
         self.report_transaction_conflicts(own.as_ref(), &clients_table);
+        self.declare_commands_of_servers();
+        self.leave_room_for_final_reads(
+            own.as_ref(),
+            &liveness,
+            (&mut clients_table, clients.as_mut()),
+        );
 
         let rest = [
             (DISK, &disk_table),
@@ -145,7 +151,7 @@ impl<'p> Decoder<'p> {
             forks,
             records_states: false,
             records_injections: false,
-            duration: duration?,
+            duration: self.top.settings.duration("duration")?,
             nodes: nodes?,
             role_starts: self
                 .roles

@@ -110,6 +110,11 @@ pub(crate) const CHANGES: &[EditionChange] = &[
         )
     },
     switch(
+        "servers.await_ready",
+        TURNS_ON,
+        "Real servers start before the run, whose times count from their readiness.",
+    ),
+    switch(
         "program.start_spread",
         ["\"0s\"", "\"20ms\""],
         "Processes start some milliseconds apart.",

@@ -537,7 +537,7 @@ impl Decoder<'_> {
                 .is_none_or(|all| all.iter().any(|one| one == name))
         };
 
-        Some(Swarm {
+        let mut swarm = Swarm {
             moments: protocol
                 .list_moments()
                 .map(|moment| moment.name)
@@ -556,7 +556,12 @@ impl Decoder<'_> {
                 &[]
             },
             settings,
-        })
+        };
+
+        if let Some(own) = own.filter(|_| self.has_servers()) {
+            draws::keep_to_contract(&mut swarm, own);
+        }
+        Some(swarm)
     }
 }
 

@@ -53,6 +53,7 @@ mod roles;
 mod section_effects;
 #[doc(hidden)]
 pub mod sections;
+mod servers;
 mod short_runs;
 mod sources;
 mod syntax;

@@ -52,7 +52,7 @@ impl NodeSettings {
 impl Scenario {
     /// Lists the common settings of the protocol, and then the settings of each `[[node_settings]]`
     /// table.
-    pub(super) fn list_protocol_settings(&self) -> impl Iterator<Item = Settings> {
+    pub(crate) fn list_protocol_settings(&self) -> impl Iterator<Item = Settings> {
         let own = self
             .node_settings
             .iter()

@@ -4,6 +4,7 @@
 use super::assignments::KeepAssignments;
 use super::edition::fit_fault_to_edition;
 use super::private_part::DecodedSections;
+use super::servers::VARIABLES;
 use super::{Liveness, Scenario};
 use crate::base::keys::{KeyProblem, SettingValue, Settings};
 use crate::base::{ForkedSeed, SimTime};
@@ -46,6 +47,13 @@ impl Scenario {
         }
 
         let own = format!("[{}]", self.protocol);
+
+        // The seed has replaced each list of the file by one of its texts.
+        if self.servers().is_some() && protocol.has_key(VARIABLES) {
+            unfolded.protocol_settings.remove_setting(VARIABLES);
+            unfolded.forget_written_key(&own, VARIABLES);
+        }
+
         let mut protocol_settings = std::mem::take(&mut unfolded.protocol_settings);
         for (header, settings, drawn) in [
             ("[network]", &mut sections.network, &network),
@@ -113,7 +121,7 @@ impl Scenario {
         Ok(())
     }
 
-    fn replace_sections(&mut self, sections: DecodedSections) -> Result<(), KeyProblem> {
+    pub(super) fn replace_sections(&mut self, sections: DecodedSections) -> Result<(), KeyProblem> {
         let read = self.read_configs(&self.private().sections)?;
         let mut drawn = self.read_configs(&sections)?;
 

@@ -120,7 +120,8 @@ timeout = "1s"
         name: "deep",
         doc: "The preset for finding bugs. To the faults of `hunt`, it adds bursts of faults, \
               messages that outlive a restart or an election, clusters of two to six nodes, \
-              extreme settings, and clients that look for stale answers.",
+              extreme settings, and clients that look for stale answers. Real servers get slower \
+              faults for 12 s, and keep their size.",
         text: r#"
 duration = "20s"
 [swarm]
@@ -145,39 +146,55 @@ leases = true
     },
 ];
 
+/// Replaces the text of `deep`. No bound of time is known for real servers, and a timeout restarts
+/// their client.
+const DEEP_FOR_SERVERS: &str = r#"
+duration = "12s"
+[swarm]
+chance = 0.15
+strength = 1.0
+moments = 0.9
+bursts = 0.7
+[clients]
+count = 4
+timeout = "5s"
+"#;
+
 /// If several files select a preset, a file takes precedence over its base file.
 pub(super) fn add_preset(sources: &mut ScenarioFiles, overrides: &[String]) {
-    let set = overrides.iter().rev().find_map(|text| {
-        let (key, value) = text.split_once('=')?;
-        (key.trim() == KEY).then(|| value.trim().trim_matches(['"', '\'']).to_owned())
-    });
-    let in_file = |file: &SourceFile| {
-        file.find_top_level_value(KEY)?
-            .get_ref()
-            .as_str()
-            .map(str::to_owned)
+    let name = find_text(KEY, sources, overrides);
+    let Some(preset) = PRESETS.iter().find(|one| Some(one.name) == name.as_deref()) else {
+        return;
     };
 
-    let name = set.or_else(|| {
-        sources
-            .files
-            .iter()
-            .filter(|file| file.is_text)
-            .find_map(in_file)
-    });
+    let has_servers = find_text("protocol", sources, overrides).as_deref() == Some("servers");
+    let text = match preset.name {
+        "deep" if has_servers => DEEP_FOR_SERVERS,
+        _ => preset.text,
+    };
 
-    if let Some(preset) = PRESETS
-        .iter()
-        .find(|preset| Some(preset.name) == name.as_deref())
-    {
-        let extended_by = sources.files[0].path.clone();
-        sources.add_file(
-            &format!("preset {}", preset.name),
-            preset.text,
-            Some(extended_by),
-            true,
-        );
-    }
+    let extended_by = sources.files[0].path.clone();
+    sources.add_file(
+        &format!("preset {}", preset.name),
+        text,
+        Some(extended_by),
+        true,
+    );
+}
+
+/// Returns the value of a top-level key.
+fn find_text(key: &str, sources: &ScenarioFiles, overrides: &[String]) -> Option<String> {
+    let set = overrides.iter().rev().find_map(|text| {
+        let (own, value) = text.split_once('=')?;
+        (own.trim() == key).then(|| value.trim().trim_matches(['"', '\'']).to_owned())
+    });
+    let in_file = |file: &SourceFile| {
+        let value = file.find_top_level_value(key)?;
+        value.get_ref().as_str().map(str::to_owned)
+    };
+
+    let mut texts = sources.files.iter().filter(|file| file.is_text);
+    set.or_else(|| texts.find_map(in_file))
 }
 
 impl Decoder<'_> {

@@ -1,16 +1,12 @@
 //! Reads the scenarios of programs in other languages. Reading a scenario starts no program.
 
-use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
-
 use toml::de::DeValue;
 
 use super::decode::{DecodedTable, Decoder, Value};
 use super::diagnostics::quote_input;
 use super::{NodeKind, ProtocolSpec, Scenario};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, Settings,
-    format_exact_duration,
+    Key, KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, format_exact_duration,
 };
 use crate::base::{SimDuration, SimTime};
 use crate::check::Measure;
@@ -119,33 +115,6 @@ impl Decoder<'_> {
         Some(texts)
     }
 
-    /// Decodes a table from the paths of files to their texts.
-    pub(super) fn decode_host_files(&mut self, value: &Value<'_>) -> Option<Settings> {
-        let Some(table) = value.get_ref().as_table() else {
-            return self
-                .report_wrong_type(value, "a table such as { \"server.conf\" = \"port 7000\" }");
-        };
-
-        let mut files = Settings::default();
-        for (path, text) in table {
-            let span = text.span();
-            let text = self.decode_text(
-                text,
-                "the content of a file in quotes; a path with a dot needs quotes too",
-            )?;
-
-            // An editor on Windows gives its line ends to these files too, and they break scripts.
-            let is_literal = !self.sources.read_span(&span).contains("\\r");
-            let text = if is_literal {
-                text.replace("\r\n", "\n")
-            } else {
-                text.to_owned()
-            };
-            files.insert_setting(intern_path(path.get_ref()), SettingValue::Text(text));
-        }
-        Some(files)
-    }
-
     /// Returns `None` unless `own` is the valid section of a program.
     pub(super) fn read_maelstrom_config(
         &self,
@@ -242,17 +211,4 @@ impl Decoder<'_> {
             self.report_conflict(&problem, &[table]);
         }
     }
-}
-
-/// The key of a setting is a static text. Shrinking reads the same paths thousands of times.
-fn intern_path(path: &str) -> &'static str {
-    static PATHS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
-
-    let mut paths = PATHS.lock().unwrap_or_else(PoisonError::into_inner);
-    let path = paths
-        .get(path)
-        .copied()
-        .unwrap_or_else(|| path.to_owned().leak());
-    paths.insert(path);
-    path
 }

@@ -247,7 +247,11 @@ fn declare_effects_of_swarm(effects: &mut Effects<'_>, protocol: &ProtocolSpec) 
         ["swarm.moments"],
     );
     effects.require(
-        !protocol.varies.is_empty() || (has_draws && !protocol.runs_program()),
+        if protocol.runs_program() {
+            has_draws && !protocol.varies.is_empty()
+        } else {
+            has_draws || !protocol.varies.is_empty()
+        },
         "the protocol declares no settings to vary",
         ["swarm.settings"],
     );

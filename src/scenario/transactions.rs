@@ -129,7 +129,10 @@ pub(super) fn find_conflict_in_section(
     scenario: &Scenario,
     settings: &Settings,
 ) -> Option<KeyProblem> {
-    scenario.transactions()?;
+    // The key `workload` of a program has other values.
+    scenario
+        .transactions()
+        .filter(|_| scenario.maelstrom().is_none())?;
 
     let config = TransactionConfig::from_settings(settings);
     find_conflict_of_steps(&config)

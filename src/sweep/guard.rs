@@ -350,6 +350,11 @@ impl Watcher for RunInterrupter<'_> {
             && !self.memory.is_exhausted(self.events)
     }
 
+    fn on_hidden_event(&mut self) -> bool {
+        self.look_for_interrupt(self.work_per_event);
+        !self.is_interrupted && !self.memory.is_exhausted(self.events)
+    }
+
     fn describe_reached_limit(&self) -> Option<String> {
         self.memory
             .describe_reached_limit()

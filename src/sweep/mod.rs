@@ -26,6 +26,7 @@ mod memory;
 mod pairs;
 mod pool;
 mod record;
+mod requirements;
 mod seeds;
 mod shard;
 #[cfg(target_os = "linux")]
@@ -68,6 +69,7 @@ pub(crate) use pairs::PairCoverage;
 pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
+pub(crate) use requirements::RequirementCoverage;
 pub(crate) use seeds::{MAX_SEEDS, SeedRange, Shard};
 pub(crate) use shard::{ShardFile, ShardHeader, format_version};
 pub use statistics::Statistics;

@@ -132,17 +132,22 @@ impl Timeline {
         let events = count_events(outcome);
         let mut failing_event = None;
 
+        let healthy_log = servers::HealthyLog::record(&runner, scenario, outcome, may_continue);
+
         Timeline::fit_into_memory(scenario, outcome, &mut |max_events| {
             if events > max_events && failing_event.is_none() {
                 failing_event = find_failing_event(outcome, &record)?;
             }
 
             let last = failing_event.map_or(0, |failing| events.min(failing + max_events / 10));
-            record(Window {
+            let mut recording = record(Window {
                 first_event: last.saturating_sub(max_events),
                 period: SimTime::ZERO..SimTime::MAX,
                 max_events,
-            })
+            })?;
+
+            recording.healthy_log.clone_from(&healthy_log);
+            Ok(recording)
         })
     }
 

@@ -5,13 +5,55 @@ use std::collections::BTreeSet;
 use super::explanation::{Explanation, Subject, format_time, quote};
 use super::operations::PlacedOperation;
 use super::recording::{Delivery, Message, Observation, Recording};
-use crate::base::{SimTime, pluralize};
+use crate::base::long_text::escape_terminal_controls;
+use crate::base::{Digest, Seed, SimTime, pluralize};
+use crate::guest::NodeLog;
 use crate::monitor::ObservationMeaning;
+use crate::run::{Outcome, Watcher, unfold};
+use crate::scenario::Scenario;
 
 /// The kind of a segment that carries bytes of a program.
 const DATA: &str = "data";
 /// A failover of Redis logs about 20, and a power cut of a store on LevelDB damages as many files.
 const MAX_LINES: usize = 24;
+
+/// The forms of all lines that the servers log in the same seed without faults.
+#[derive(Clone, Debug)]
+pub(super) struct HealthyLog(BTreeSet<String>);
+
+impl HealthyLog {
+    /// Returns `None` unless faults may have caused the violation of real servers.
+    pub(super) fn record(
+        runner: impl Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        may_continue: &dyn Fn() -> bool,
+    ) -> Option<Self> {
+        scenario.servers().and(outcome.violation())?;
+        outcome.strikes.first()?;
+
+        let of_seed = unfold(scenario, outcome.seed);
+        let calm = of_seed.without_faults(outcome.ended.since(SimTime::ZERO));
+        let healthy = runner(&calm, outcome.seed, &mut Cancellable(may_continue));
+
+        let logs = healthy.program.iter().flat_map(|report| &report.logs);
+        let lines = logs.flat_map(NodeLog::list_lines);
+        let forms = lines.map(|line| find_form(&escape_terminal_controls(line)));
+        Some(HealthyLog(forms.collect()))
+    }
+}
+
+struct Cancellable<'a>(&'a dyn Fn() -> bool);
+
+impl Watcher for Cancellable<'_> {
+    fn on_event(&mut self, _: Digest) -> bool {
+        self.0()
+    }
+
+    fn on_hidden_event(&mut self) -> bool {
+        self.0()
+    }
+}
 
 impl Recording {
     /// Returns the last data that the client of `operation` has received while it was open.
@@ -93,7 +135,9 @@ impl Explanation<'_> {
             self.list_observations("Damage to files:", &damage);
         }
 
-        if let Some((_, answer)) = first.and_then(|operation| recording.find_answer(operation)) {
+        if let Some(healthy) = &recording.healthy_log {
+            self.list_unusual_log_lines(healthy, since, until);
+        } else if let Some((_, answer)) = first.and_then(|one| recording.find_answer(one)) {
             self.list_new_log_lines(answer.from, answer.sent, until);
         }
     }
@@ -127,6 +171,28 @@ impl Explanation<'_> {
         );
         self.add(2, text, Some(Subject::Message(index)));
         Some(())
+    }
+
+    /// Shows the first line of each form on each host from `since` on, or else the last ones.
+    fn list_unusual_log_lines(&mut self, healthy: &HealthyLog, since: SimTime, until: SimTime) {
+        let recording = self.recording;
+        let mut forms = BTreeSet::new();
+
+        let is_unusual = |line: &&Observation| {
+            let is_due = matches!(line.meaning, ObservationMeaning::Log)
+                && (since..=until).contains(&recording.find_time(line));
+            let form = is_due.then(|| find_form(&line.text));
+
+            form.is_some_and(|form| {
+                !healthy.0.contains(&form) && forms.insert((recording.find_observer(line), form))
+            })
+        };
+        let mut lines: Vec<_> = recording.observations.iter().filter(is_unusual).collect();
+
+        if since == SimTime::ZERO {
+            lines.drain(..lines.len().saturating_sub(MAX_LINES));
+        }
+        self.list_observations("A run without faults logs no lines like these:", &lines);
     }
 
     /// Lines of a form that the host has logged before are routine.
@@ -178,9 +244,9 @@ fn is_delivered_data(message: &Message) -> bool {
     message.kind == DATA && matches!(message.delivery, Delivery::Handled { .. })
 }
 
-/// Words with digits are times, ids and addresses.
+/// Words with digits are times, ids and addresses. A line of JSON has few spaces.
 fn find_form(line: &str) -> String {
-    let words = line.split_whitespace();
+    let words = line.split(|c: char| c.is_whitespace() || c == '"');
     words
         .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
         .collect()

@@ -21,8 +21,9 @@ pub use config::{Ask, CalmWorkload, Mix, SECTION, WorkloadConfig};
 pub(crate) use config::{DRAWS, NodeChoice, ProbeSettings};
 pub use generator::Generator;
 pub(crate) use maelstrom::{
-    ClientAccount, DeadServer, HeldOutput, MaelstromConfig, MaelstromWorkload, MessageCounts,
-    NeighbourLayout, OmittedResponses, OperationClass, RequestCounts, ServerAccount,
+    AssertionAccount, ClientAccount, DeadServer, FailedAssertion, HeldOutput, MaelstromConfig,
+    MaelstromWorkload, MessageCounts, NeighbourLayout, OmittedResponses, OperationClass,
+    RequestCounts, Requirement, ServerAccount,
 };
 pub use service::{Answer, ClientRequest, DirectService, Operation, Registers, Reply, Service};
 pub use transactions::{

@@ -654,7 +654,10 @@ fn completions_and_man_pages_cover_all_commands() {
         script.contains(&format!("compgen -W \"{models} list-append ")),
         "{script}"
     );
-    assert!(script.contains(" kafka lin-kv "), "{script}");
+    assert!(
+        script.contains(" kafka total-queue watch test lin-kv "),
+        "{script}"
+    );
     assert!(run_rejected(&folder, "man runn").contains("did you mean `run`?"));
     run_rejected(&folder, "completions tcsh");
 }

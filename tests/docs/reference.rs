@@ -439,8 +439,13 @@ fn first_scenario_is_valid_and_its_bug_is_found() {
     let reference = reference();
     for protocol in &registry::specs() {
         let text = reference.format_starter_scenario(protocol);
-        let moves = usize::from(protocol.name == "sharded");
-        assert_eq!(read(protocol, &text).faults.len(), 2 + moves, "{text}");
+        let faults = match protocol.name {
+            "sharded" => 3,
+            // The preset draws them.
+            "servers" => 0,
+            _ => 2,
+        };
+        assert_eq!(read(protocol, &text).faults.len(), faults, "{text}");
 
         // The user writes the program and its bugs.
         if ["program", "servers"].contains(&protocol.name) {

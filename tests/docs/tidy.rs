@@ -49,8 +49,8 @@ const ALLOWED_IN_LAYER: &[(&str, &str)] = &[
     ("timeline", "sweep"),
 ];
 
-/// The highest layer that the state machine of a protocol may import. Only its `protocol.rs` may
-/// use scenarios and the simulator.
+/// The highest layer that the state machine of a protocol may import. Only its module `protocol`
+/// may use scenarios and the simulator.
 const STATE_MACHINE_LAYER: u32 = 3;
 
 fn sources(under: &str) -> Vec<(PathBuf, String)> {
@@ -201,7 +201,9 @@ fn files_import_only_from_lower_layers() {
             continue;
         }
 
-        let is_registration = path.ends_with("protocols/mod.rs") || path.ends_with("protocol.rs");
+        let is_registration = path.ends_with("protocols/mod.rs")
+            || path.ends_with("protocol.rs")
+            || path.parent().unwrap().ends_with("protocol");
         let is_state_machine = here == "protocols" && !is_registration;
         let limit = if is_state_machine {
             STATE_MACHINE_LAYER + 1

@@ -69,6 +69,39 @@ impl AnomalyKind {
         doc: "A read before the final reads is outside the range that the adds until then allow.",
         is_eventual: false,
     };
+    pub(crate) const FAILED_TEST: AnomalyKind = AnomalyKind {
+        rank: Self::GARBAGE_READ.rank + 1,
+        name: "failed-test",
+        doc: "A test program has exited with another code than 0.",
+        is_eventual: false,
+    };
+    pub(crate) const INCONSISTENT_REVISIONS: AnomalyKind = AnomalyKind {
+        rank: Self::FAILED_TEST.rank + 1,
+        name: "inconsistent-revisions",
+        doc: "One revision has two values, or one value has two revisions.",
+        is_eventual: false,
+    };
+    pub(crate) const UNORDERED_EVENTS: AnomalyKind = AnomalyKind {
+        rank: Self::INCONSISTENT_REVISIONS.rank + 1,
+        name: "unordered-events",
+        doc: "The revisions of a watch do not increase from the one after which it began.",
+        is_eventual: false,
+    };
+    pub(crate) const SKIPPED_EVENT: AnomalyKind = AnomalyKind {
+        rank: Self::UNORDERED_EVENTS.rank + 1,
+        name: "skipped-event",
+        doc: "A watch omits a change, but has a later one.",
+        is_eventual: false,
+    };
+
+    /// The kinds that [`WorkloadAnomaly`] lacks.
+    pub(crate) const FURTHER: [AnomalyKind; 5] = [
+        Self::GARBAGE_READ,
+        Self::FAILED_TEST,
+        Self::INCONSISTENT_REVISIONS,
+        Self::UNORDERED_EVENTS,
+        Self::SKIPPED_EVENT,
+    ];
 }
 
 impl From<WorkloadAnomaly> for AnomalyKind {

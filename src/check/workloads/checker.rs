@@ -1,6 +1,9 @@
 //! Declares each workload that has a check of its own.
 
-use super::{FINAL_READ, WorkloadModel, WorkloadReport, counter, echo, kafka, set, unique_ids};
+use super::{
+    FINAL_READ, WorkloadModel, WorkloadReport, counter, echo, exit_codes, kafka, queue, set,
+    unique_ids, watch,
+};
 use crate::check::{ReadEvidence, SearchLimits, Verdict};
 use crate::history::{
     Completion, History, HistoryError, HistoryOperation, shorten_text, suggest_valid_names,
@@ -124,11 +127,47 @@ pub(super) const KAFKA: WorkloadChecker = WorkloadChecker {
     check: |history, operations, _, _| kafka::check(history, operations),
 };
 
+const QUEUE: WorkloadChecker = WorkloadChecker {
+    name: "total-queue",
+    doc: "Each element that was enqueued is dequeued at least once, and no other one.",
+    operations: &["enqueue", "dequeue", queue::DRAIN],
+    reads: &["dequeue", queue::DRAIN],
+    needs_final_reads: true,
+    algorithm: "comparison of elements",
+    has_search: false,
+    bytes_per_operation: 300,
+    check: |history, operations, _, _| queue::check(history, operations),
+};
+
+const WATCH: WorkloadChecker = WorkloadChecker {
+    name: "watch",
+    doc: "All watches see the same changes in the order of their revisions, and miss none.",
+    operations: &["put", "watch", watch::FINAL_WATCH],
+    reads: &["watch", watch::FINAL_WATCH],
+    needs_final_reads: true,
+    algorithm: "order of revisions",
+    has_search: false,
+    bytes_per_operation: 600,
+    check: |history, operations, _, _| watch::check(history, operations),
+};
+
+const TEST: WorkloadChecker = WorkloadChecker {
+    name: "test",
+    doc: "Each run of a test program exits with 0.",
+    operations: &["test"],
+    reads: &["test"],
+    needs_final_reads: false,
+    algorithm: "comparison of exit codes",
+    has_search: false,
+    bytes_per_operation: 100,
+    check: |_, operations, _, _| Ok(exit_codes::check(operations)),
+};
+
 impl WorkloadChecker {
     /// Begins with the variants of [`WorkloadModel`], in their order. That enum is public and
     /// exhaustive, so a further workload has only an entry here.
     pub(crate) const ALL: &[WorkloadChecker] = &[
-        ECHO, UNIQUE_IDS, BROADCAST, G_SET, G_COUNTER, PN_COUNTER, KAFKA,
+        ECHO, UNIQUE_IDS, BROADCAST, G_SET, G_COUNTER, PN_COUNTER, KAFKA, QUEUE, WATCH, TEST,
     ];
 
     pub(crate) fn from_name(name: &str) -> Option<&'static Self> {

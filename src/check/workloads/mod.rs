@@ -10,14 +10,19 @@ mod anomaly;
 mod checker;
 mod counter;
 mod echo;
+mod exit_codes;
 mod findings;
 mod kafka;
+mod queue;
 mod set;
 #[cfg(test)]
 mod tests;
 mod unique_ids;
+mod watch;
+mod writes;
 
 pub(crate) use alias::WorkloadAlias;
+pub(crate) use anomaly::AnomalyKind;
 pub use anomaly::WorkloadAnomaly;
 pub(crate) use checker::WorkloadChecker;
 

@@ -27,7 +27,7 @@ use crate::run::{CaveatTally, unfold};
 use crate::scenario::LocatedError;
 use crate::sweep::{
     DigestSum, Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, HungSeed,
-    PairCoverage, Record, Statistics, SweepSummary, UnusedFeature,
+    PairCoverage, Record, RequirementCoverage, Statistics, SweepSummary, UnusedFeature,
 };
 
 /// Only this number of failures of a scenario get a result folder.
@@ -72,6 +72,7 @@ pub(crate) struct ScenarioSweep<'a> {
     /// Each event that the scenario requires with `[[expect]] sometimes` must occur in at least one
     /// run.
     observations: Vec<EventCoverage>,
+    requirements: RequirementCoverage,
     /// Counts regression seeds separately, because the seed range of the sweep may contain the same
     /// seeds.
     regressions: SeedCounts,
@@ -231,6 +232,7 @@ impl<'a> ScenarioSweep<'a> {
             seeds: SeedCounts::default(),
             first_permitted_loss: None,
             observations: observations.collect(),
+            requirements: RequirementCoverage::default(),
             regressions: SeedCounts::default(),
             failed_outside_table: BTreeSet::new(),
             changed_regressions: 0,
@@ -319,6 +321,7 @@ impl<'a> ScenarioSweep<'a> {
             }
         }
 
+        self.requirements.add_run(record);
         self.seeds.add_run(record)
     }
 
@@ -757,7 +760,15 @@ impl<'a> ScenarioSweep<'a> {
             .iter()
             .filter(|count| count.runs == 0)
             .map(EventCoverage::to_string)
+            .chain(self.list_unmet_requirements())
             .collect()
+    }
+
+    /// A failure can end a run before it reaches an assertion, and matters more.
+    fn list_unmet_requirements(&self) -> impl Iterator<Item = String> {
+        self.requirements
+            .list_unmet()
+            .filter(|_| !self.has_failures())
     }
 
     /// Returns `None` if no expectation decides the result, so that the verdict alone counts.
@@ -952,6 +963,11 @@ impl<'a> ScenarioSweep<'a> {
 
         lines.extend(self.pairs.summarize().map(|text| ("pairs", text)));
         lines.extend(self.pairs.summarize_drills().map(|text| ("drills", text)));
+        lines.extend(
+            self.requirements
+                .summarize()
+                .map(|text| ("assertions", text)),
+        );
 
         // The first sentence has the lost writes that no check has noticed.
         lines.push((

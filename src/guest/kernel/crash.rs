@@ -7,11 +7,11 @@
 //! With the chance `disk.torn`, a file also gets the rare states that Ferrite has found on ext4 (Bornholt
 //! et al., "Specifying and Checking File System Crash-Consistency Models", ASPLOS 2016, 3.5).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::content::{PAGE_BYTES, split_at_units};
-use super::file_system::{Edit, File, FileSystem};
-use crate::base::{Draw, pluralize};
+use super::file_system::{Change, Edit, File, FileSystem};
+use crate::base::{Draw, SimTime, pluralize};
 
 const SECTOR_BYTES: u64 = 512;
 
@@ -47,10 +47,14 @@ impl FileSystem {
         let first_lost = self.journal.front().filter(|_| self.is_ext4());
         let first_lost = first_lost.map_or(u64::MAX, |step| step.number);
 
-        let descriptions = self
-            .journal
-            .drain(..)
-            .filter_map(|step| step.what.description);
+        let start = self.start_of_run;
+        let descriptions = self.journal.drain(..).filter_map(|step| {
+            let at = describe_time(step.at, start);
+            let what = step.what.description?;
+            Some(format!(
+                "{what} {at}, which lacked an `fsync` of the folder"
+            ))
+        });
         let mut losses: Vec<Loss> = descriptions
             .map(|description| Loss {
                 changes: 1,
@@ -64,7 +68,7 @@ impl FileSystem {
             let is_torn = !file.unsynced.is_empty() && draws.chance(self.rules.torn);
             let unit = if is_torn { SECTOR_BYTES } else { PAGE_BYTES };
 
-            let loss = file.crash(unit, first_lost, draws);
+            let loss = file.crash(unit, first_lost, start, draws);
             losses.extend(loss.filter(|_| named.contains(id)));
         }
 
@@ -75,7 +79,13 @@ impl FileSystem {
 
 impl File {
     /// The disk writes `unit` bytes atomically. `first_lost` is the number of a step of the journal.
-    fn crash(&mut self, unit: u64, first_lost: u64, draws: &mut impl Draw) -> Option<Loss> {
+    fn crash(
+        &mut self,
+        unit: u64,
+        first_lost: u64,
+        start_of_run: SimTime,
+        draws: &mut impl Draw,
+    ) -> Option<Loss> {
         let edits = std::mem::take(&mut self.unsynced);
 
         // The writes behind a lost change of size went to other blocks.
@@ -146,6 +156,7 @@ impl File {
         }
         self.stored.resize(size);
 
+        let cause = self.describe_missing_sync(&edits, &is_complete, start_of_run);
         let all = (edits.len() + std::mem::take(&mut self.failed).len()) as u64;
         let count = |writes: &[bool]| writes.iter().filter(|one| **one).count() as u64;
         let changes = all - count(&is_complete);
@@ -164,9 +175,54 @@ impl File {
         (changes > 0).then_some(Loss {
             changes,
             torn,
-            description,
+            description: description + &cause,
         })
     }
+
+    /// Names the lost bytes, and the call that would have kept them. `is_kept` is about the first
+    /// `edits`.
+    fn describe_missing_sync(
+        &self,
+        edits: &VecDeque<Change<Edit>>,
+        is_kept: &[bool],
+        start_of_run: SimTime,
+    ) -> String {
+        if let Some((offset, _)) = self.failed.first() {
+            return format!(": the sync of the bytes from {offset} on had failed");
+        }
+
+        let mut lost = Vec::new();
+        for (index, edit) in edits.iter().enumerate() {
+            if let Edit::Write { offset, bytes } = &edit.what
+                && is_kept.get(index) != Some(&true)
+            {
+                lost.push((edit.at, *offset, offset + bytes.len() as u64));
+            }
+        }
+
+        let last_sync = match self.synced_at {
+            Some(at) => format!("; the last one ended {}", describe_time(at, start_of_run)),
+            None => "; it never had one".to_owned(),
+        };
+        let from = lost.iter().map(|(_, from, _)| from).min();
+        let to = lost.iter().map(|(.., to)| to).max();
+
+        match (lost.first(), from.zip(to)) {
+            (Some((at, ..)), Some((from, to))) => format!(
+                ": writes within the bytes {from} to {to}, the first {}, lacked an `fsync` of the \
+                 file{last_sync}",
+                describe_time(*at, start_of_run)
+            ),
+            _ => format!(": a change of its size lacked an `fsync` of the file{last_sync}"),
+        }
+    }
+}
+
+fn describe_time(at: SimTime, start_of_run: SimTime) -> String {
+    if at < start_of_run {
+        return "before the run".to_owned();
+    }
+    format!("at {}", at.since(start_of_run))
 }
 
 /// A real kernel has usually written nothing yet. All other prefixes are equally likely.

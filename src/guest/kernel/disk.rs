@@ -11,7 +11,7 @@ use super::file_system::{DiskRules, FOLDER, File, FileId, FileSystem, LINK, REGU
 use super::folder::{DATA, OwnFolder, TEMPORARY};
 use super::mappings::Mappings;
 use super::real_files::{
-    convert_name, identify, make_node, read_content, set_mode, symlink, write_at, write_content,
+    convert_name, identify, make_node, read_content, set_mode, symlink, write_content,
 };
 use super::syncs::{SyncOutcome, Syncs};
 use super::{Caller, ProgramIndex};
@@ -24,9 +24,9 @@ use crate::guest::wire::{
 const MODE_OF_FOLDER: u32 = FOLDER << 12 | 0o755;
 
 pub(in crate::guest) struct Disk {
-    files: FileSystem,
+    pub(super) files: FileSystem,
     /// The folders in which programs may write.
-    roots: Vec<FileId>,
+    pub(super) roots: Vec<FileId>,
     pub(in crate::guest) is_full: bool,
     pub(super) mappings: Mappings,
     pub(super) syncs: Syncs,
@@ -38,6 +38,8 @@ pub(crate) enum DiskEvent {
     /// The owner of the host must end the syncs in the order of these events.
     Sync(String),
     NoSpace(String),
+    Created,
+    Renamed,
     /// A program writes to the file through memory, which the model does not see.
     Mapped(String),
 }
@@ -64,6 +66,11 @@ impl Disk {
             disk.roots.push(id);
         }
         Ok(disk)
+    }
+
+    /// The descriptions of losses count their times from `start`.
+    pub(in crate::guest) fn set_start_of_run(&mut self, start: SimTime) {
+        self.files.start_of_run = start;
     }
 
     pub(in crate::guest) fn set_time(&mut self, now: SimTime) {
@@ -250,42 +257,6 @@ impl Disk {
         Ok(losses)
     }
 
-    /// Flips one bit of the durable data. Returns the path of the file and the offset.
-    pub(in crate::guest) fn corrupt(
-        &mut self,
-        folder: &OwnFolder,
-        draws: &mut impl Draw,
-    ) -> io::Result<Option<(String, u64)>> {
-        let mut pages = Vec::new();
-        let paths = self.list_paths(folder.path());
-        for (path, id) in &paths {
-            let file = &self.files.files[id];
-            if file.unsynced.is_empty() {
-                pages.extend(file.stored.list_pages().map(|page| (path, *id, page)));
-            }
-        }
-        if pages.is_empty() {
-            return Ok(None);
-        }
-
-        let (path, id, (start, page)) = pages[draws.below(pages.len() as u64) as usize];
-        let index = draws.below(page.len() as u64);
-        let (offset, byte) = (start + index, page[index as usize] ^ 1 << draws.below(8));
-
-        let file = self.files.files.entry(id).or_default();
-        file.stored.write(offset, &[byte]);
-
-        let mode = identify(&fs::metadata(path)?).1;
-        set_mode(path, mode | 0o200)?;
-        write_at(
-            &mut fs::File::options().write(true).open(path)?,
-            offset,
-            &[byte],
-        )?;
-        set_mode(path, mode)?;
-        Ok(Some((file.path.clone(), offset)))
-    }
-
     /// Lists the regular files, each with its path within the host's folder and its real path.
     pub(in crate::guest) fn list_files(&self, folder: &OwnFolder) -> Vec<(PathBuf, PathBuf)> {
         let paths = self.list_paths(folder.path()).into_iter();
@@ -431,17 +402,21 @@ impl Disk {
             names.push(((parent, entry.name), file));
         }
 
-        if !names.is_empty() {
-            self.files.link(names);
+        match names.len() {
+            0 => return,
+            1 if is_new_file => self.events.push(DiskEvent::Created),
+            1 => {}
+            _ => self.events.push(DiskEvent::Renamed),
         }
+        self.files.link(names);
     }
 
-    fn add_file(&mut self, id: FileId, mode: u32) -> &mut File {
+    pub(super) fn add_file(&mut self, id: FileId, mode: u32) -> &mut File {
         self.files.files.entry(id).or_insert(File::new(mode))
     }
 
     /// A folder precedes its files. The roots are not listed.
-    fn list_paths(&self, real_folder: &Path) -> Vec<(PathBuf, FileId)> {
+    pub(super) fn list_paths(&self, real_folder: &Path) -> Vec<(PathBuf, FileId)> {
         let roots = self.roots.iter();
         let mut paths: Vec<_> = roots
             .map(|id| (real_folder.join(&self.files.files[id].path), *id))

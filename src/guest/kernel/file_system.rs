@@ -50,6 +50,8 @@ pub(super) type Name = (FileId, Vec<u8>);
 pub(super) struct FileSystem {
     pub(super) rules: DiskRules,
     pub(super) now: SimTime,
+    /// The host may have started before the run.
+    pub(super) start_of_run: SimTime,
     pub(super) files: BTreeMap<FileId, File>,
     /// The names that programs see, and those on the disk.
     pub(super) names: BTreeMap<Name, FileId>,
@@ -88,6 +90,9 @@ pub(super) struct File {
     /// The numbers of the last changes of the inode that `fsync` and `fdatasync` wait for.
     last_change: u64,
     last_needed_change: u64,
+
+    /// The end of the last sync of this very file, for people.
+    pub(super) synced_at: Option<SimTime>,
 
     pub(super) stored: Content,
     pub(super) unsynced: VecDeque<Change<Edit>>,
@@ -130,6 +135,7 @@ impl FileSystem {
         FileSystem {
             rules,
             now: SimTime::ZERO,
+            start_of_run: SimTime::ZERO,
             files: BTreeMap::new(),
             names: BTreeMap::new(),
             stored_names: BTreeMap::new(),
@@ -159,6 +165,10 @@ impl FileSystem {
 
     pub(super) fn allocate(&mut self, id: FileId, offset: u64, size: u64) {
         self.change_blocks(id, |blocks| blocks.add(find_pages(offset, size)));
+    }
+
+    pub(super) fn free_blocks_behind(&mut self, id: FileId, size: u64) {
+        self.change_blocks(id, |blocks| blocks.truncate(size.div_ceil(PAGE_BYTES)));
     }
 
     /// Frees the blocks of all other files without a name.
@@ -255,7 +265,7 @@ impl FileSystem {
 
     pub(super) fn resize(&mut self, id: FileId, size: u64) {
         if self.files.get(&id).is_none_or(|file| size <= file.size) {
-            self.change_blocks(id, |blocks| blocks.truncate(size.div_ceil(PAGE_BYTES)));
+            self.free_blocks_behind(id, size);
         }
 
         let Some(file) = self.files.get_mut(&id) else {
@@ -294,6 +304,10 @@ impl FileSystem {
 
         for id in self.list_dirty_files(scope) {
             self.flush(id, last);
+
+            if let Some(file) = self.files.get_mut(&id) {
+                file.synced_at = Some(self.now);
+            }
         }
     }
 
@@ -519,7 +533,7 @@ impl FileSystem {
         file.unsynced.push_back(change);
     }
 
-    fn get(&mut self, id: FileId) -> &mut File {
+    pub(super) fn get(&mut self, id: FileId) -> &mut File {
         self.files.get_mut(&id).expect("the file exists")
     }
 

@@ -4,8 +4,10 @@
 //! * `folder` has the inodes, and `real_files` the files that stand for them. `file_system` knows what
 //!   is durable, with the `content` and the `blocks` of each file, and `crash` decides about the rest.
 //!   `mappings` lists the files that change without a call. `disk` connects them with the `syncs`.
+//!   `damage` changes synced files, and `image` copies a whole disk.
 //! * `sockets` has the calls of TCP, `connection` the protocol, and `segment` its messages. `datagrams`
 //!   has UDP, and the sockets of `netlink`. `socket_table` lists them for `/proc`.
+//! * `sdk_output` collects the assertions of programs.
 //! * `processes` lets the programs of a host signal each other, and `shared_memory` has their segments.
 
 mod blocks;
@@ -14,15 +16,18 @@ mod content;
 mod crash;
 #[cfg(test)]
 mod crash_states;
+mod damage;
 mod datagrams;
 mod disk;
 mod file_system;
 mod folder;
+mod image;
 mod mappings;
 mod netlink;
 mod options;
 mod processes;
 mod real_files;
+mod sdk_output;
 mod segment;
 mod services;
 mod shared_memory;
@@ -40,13 +45,16 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
+pub(crate) use damage::DamageKind;
 pub(super) use disk::Disk;
 pub(crate) use disk::DiskEvent;
 pub(crate) use file_system::{DiskRules, FileSystemKind};
 use folder::OwnFolder;
 pub(super) use folder::{DATA, TEMPORARY};
+pub(crate) use image::DiskImage;
 use processes::Processes;
 pub(super) use real_files::copy_with_holes;
+pub(super) use sdk_output::SdkOutput;
 pub(crate) use segment::{Segment, find_host, find_ip_address};
 pub(crate) use services::DeadPort;
 use shared_memory::{Origin, SharedMemory};
@@ -104,6 +112,7 @@ struct PassedSocket {
 pub(super) struct Devices {
     pub(super) sockets: Sockets,
     pub(super) disk: Disk,
+    pub(super) sdk_output: SdkOutput,
     pub(super) programs: usize,
 }
 
@@ -241,6 +250,7 @@ impl Kernel {
 
         if let Some(devices) = &mut self.devices {
             devices.disk.end_processes(|(own, _)| own == program);
+            devices.sdk_output.end_program(program);
         }
     }
 
@@ -362,6 +372,7 @@ impl Kernel {
         let mut new_socket = None;
         match request {
             Request::File { request } => {
+                devices.sdk_output.follow(caller, &request, &self.folder);
                 if devices.disk.depends_on_removed_files(&request) {
                     let processes = self.processes.list_all_real_ids();
                     let open = real_files::list_open_files(processes, self.folder.path());

@@ -187,6 +187,13 @@ impl Segment {
         }
     }
 
+    pub(crate) fn has_data(&self) -> bool {
+        match &self.body {
+            Body::Stream(stream) => !stream.bytes.is_empty(),
+            body => matches!(body, Body::Datagram(_)),
+        }
+    }
+
     pub(crate) fn name_kind(&self) -> &'static str {
         match &self.body {
             Body::Syn { .. } => "syn",
@@ -236,15 +243,46 @@ impl fmt::Debug for Segment {
         }
 
         let shown = &bytes[..bytes.len().min(MAX_SHOWN_BYTES)];
-        write!(f, " \"{}\"", shown.escape_ascii())?;
-        if shown.len() < bytes.len() {
-            write!(f, " and {} more bytes", bytes.len() - shown.len())?;
+        if is_binary(shown) {
+            summarize_binary_data(bytes, f)?;
+        } else {
+            write!(f, " \"{}\"", shown.escape_ascii())?;
+            if shown.len() < bytes.len() {
+                write!(f, " and {} more bytes", bytes.len() - shown.len())?;
+            }
         }
+
         if is_last {
             f.write_str(" fin")?;
         }
         Ok(())
     }
+}
+
+/// A few escapes, such as those of a header, leave a text readable.
+fn is_binary(bytes: &[u8]) -> bool {
+    const MAX_ESCAPES: usize = 16;
+
+    let is_escaped = |byte: &&u8| !byte.is_ascii_graphic() && !byte.is_ascii_whitespace();
+    bytes.iter().filter(is_escaped).count() > MAX_ESCAPES
+}
+
+/// Shows the words in the data, as `strings` does.
+fn summarize_binary_data(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    const MIN_WORD_BYTES: usize = 3;
+
+    let pieces = bytes.split(|byte| !byte.is_ascii_graphic() && *byte != b' ');
+    let words = Vec::from_iter(pieces.filter(|piece| piece.len() >= MIN_WORD_BYTES));
+    let mut text = words.join(&b' ');
+    let is_cut = text.len() > MAX_SHOWN_BYTES / 2;
+    text.truncate(MAX_SHOWN_BYTES / 2);
+
+    write!(f, " {} binary bytes", bytes.len())?;
+    if text.is_empty() {
+        return Ok(());
+    }
+    let rest = if is_cut { "…" } else { "" };
+    write!(f, " with \"{}{rest}\"", text.escape_ascii())
 }
 
 /// Returns the first line and the body of a message of HTTP/1. Its headers would fill a quotation.
@@ -276,6 +314,16 @@ mod tests {
             body: Body::Datagram(text.as_bytes().into()),
         };
         format!("{segment:?}").replace("datagram 1>1 ", "")
+    }
+
+    #[test]
+    fn binary_data_shows_only_its_words() {
+        let zeros = "\0".repeat(10);
+
+        let text = describe(&format!("{zeros}insert{zeros}x\x01members"));
+        assert_eq!(text, "35 binary bytes with \"insert members\"");
+        assert_eq!(describe(&zeros.repeat(2)), "20 binary bytes");
+        assert_eq!(describe("Q\0\x09BEGIN"), "\"Q\\x00\\tBEGIN\"");
     }
 
     #[test]

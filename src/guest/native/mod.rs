@@ -29,7 +29,7 @@ pub(super) use spins::SpinWatch;
 
 use super::child::{Launch, LaunchKind};
 use super::interpreter::{find_command, read_variable};
-use super::kernel::{DATA, Kernel, KernelLink, TEMPORARY, find_ip_address};
+use super::kernel::{DATA, Kernel, KernelLink, SdkOutput, TEMPORARY, find_ip_address};
 use super::servers::{CommandLine, HostSettings, name_in_program_folder};
 use super::wire::{self, OWN_FOLDER, PROGRAM_FOLDER, Settings, Setup};
 use super::{Inspection, Program, ServerConfig};
@@ -126,6 +126,8 @@ pub(super) fn plan_launch_on_host(
 
     // Python would try to write its caches beside its modules.
     launch.command.env("PYTHONDONTWRITEBYTECODE", "1");
+    launch.command.envs(SdkOutput::list_variables());
+
     let variables = config.environment.iter().chain(&line.variables);
     launch
         .command

@@ -303,7 +303,7 @@ impl MaelstromClient {
                 self.seek_to_beginning(ctx);
                 self.invoke(Operation::Poll, ctx);
             }
-            _ if workload.has_final_reads() => self.invoke(Operation::FinalRead, ctx),
+            _ if workload.has_final_reads() => self.invoke_final_read(ctx),
             _ => self.pool.borrow_mut().finished_clients += 1,
         }
     }
@@ -320,13 +320,21 @@ impl MaelstromClient {
         self.record(Kind::Ok, &operation, operation.input(), ctx);
     }
 
-    fn repeat_final_read_unless(&mut self, has_succeeded: bool, ctx: &mut Context) {
-        self.final_reads += 1;
+    fn invoke_final_read(&mut self, ctx: &mut Context) {
+        let operation = self.pool.borrow().generator.create_final_read(ctx.id());
+        self.invoke(operation, ctx);
+    }
 
-        if has_succeeded || self.final_reads == MaelstromConfig::FINAL_READ_ATTEMPTS {
+    /// A queue or a watch is read until nothing is left.
+    fn repeat_final_read(&mut self, has_succeeded: bool, has_progress: bool, ctx: &mut Context) {
+        self.final_reads += u64::from(!has_succeeded);
+
+        if (has_succeeded && !has_progress)
+            || self.final_reads == MaelstromConfig::FINAL_READ_ATTEMPTS
+        {
             self.pool.borrow_mut().finished_clients += 1;
         } else {
-            self.invoke(Operation::FinalRead, ctx);
+            self.invoke_final_read(ctx);
         }
     }
 
@@ -416,7 +424,13 @@ impl MaelstromClient {
             return self.complete(&pending, &Answer::Ok(polled), true, ctx);
         }
 
+        let mut has_progress = false;
         match (&pending.operation, answer.find_result()) {
+            (Operation::Drain, Some(element)) => has_progress = !element.is_nil(),
+            (Operation::Watch(_) | Operation::FinalWatch(_), Some(events)) => {
+                let generator = &mut self.pool.borrow_mut().generator;
+                has_progress = generator.follow_events(ctx.id(), events);
+            }
             (Operation::Poll, Some(polled)) => {
                 let before = self.consumer.positions.clone();
                 let offsets = self.consumer.advance(polled);
@@ -435,10 +449,10 @@ impl MaelstromClient {
             _ => {}
         }
 
-        self.complete(&pending, answer, false, ctx);
+        self.complete(&pending, answer, has_progress, ctx);
     }
 
-    /// `has_progress` is true for a poll that has returned new messages.
+    /// `has_progress` is true for a poll, a drain or a watch that has returned something new.
     fn complete(
         &mut self,
         pending: &Pending,
@@ -475,7 +489,9 @@ impl MaelstromClient {
         drop(pool);
 
         match operation {
-            Operation::FinalRead => self.repeat_final_read_unless(kind == Kind::Ok, ctx),
+            Operation::FinalRead | Operation::Drain | Operation::FinalWatch(_) => {
+                self.repeat_final_read(kind == Kind::Ok, has_progress, ctx);
+            }
             _ if is_final => self.continue_final_polls(has_progress, ctx),
             _ => self.plan_next_operation(ctx),
         }

@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use crate::base::{ClientId, Draw};
 use crate::check::workloads::FINAL_READ;
-use crate::history::{Function, Value};
+use crate::history::{Function, Map, Value};
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
 /// The registers of `lin-kv` have the values below this number.
@@ -15,6 +15,8 @@ const OPERATIONS_PER_REGISTER: u32 = 200;
 const UNKNOWN_OUTCOMES_PER_REGISTER: u32 = 10;
 /// A client of `kafka` changes its keys once in this many operations.
 const OPERATIONS_PER_ASSIGNMENT: u64 = 32;
+/// As in Jepsen.
+const MAX_TRANSFER: u64 = 5;
 
 /// An operation, as the history and as the first request show it.
 #[derive(Clone, Debug)]
@@ -44,6 +46,22 @@ pub(super) enum Operation {
     Poll,
     Assign(Vec<String>),
     Transaction(Vec<Step>),
+    Transfer {
+        from: i64,
+        to: i64,
+        amount: i64,
+    },
+    /// With the number of accounts.
+    ReadAccounts(i64),
+    Enqueue(i64),
+    Dequeue,
+    /// A dequeue after the recovery.
+    Drain,
+    Put(i64),
+    /// Each has the last revision that the client has seen.
+    Watch(i64),
+    FinalWatch(i64),
+    RunTest,
 }
 
 /// `value` is `None` in a read.
@@ -69,6 +87,15 @@ impl Operation {
             Operation::Poll => Function::parse("poll"),
             Operation::Assign(_) => Function::parse("assign"),
             Operation::Transaction(_) => Function::Txn,
+            Operation::Transfer { .. } => Function::parse("transfer"),
+            Operation::ReadAccounts(_) => Function::Read,
+            Operation::Enqueue(_) => Function::parse("enqueue"),
+            Operation::Dequeue => Function::parse("dequeue"),
+            Operation::Drain => Function::parse("drain"),
+            Operation::Put(_) => Function::parse("put"),
+            Operation::Watch(_) => Function::parse("watch"),
+            Operation::FinalWatch(_) => Function::parse("final-watch"),
+            Operation::RunTest => Function::parse("test"),
         }
     }
 
@@ -90,11 +117,24 @@ impl Operation {
             Operation::Broadcast(value)
             | Operation::AddElement(value)
             | Operation::AddDelta(value)
+            | Operation::Enqueue(value)
+            | Operation::Put(value)
+            | Operation::Watch(value)
+            | Operation::FinalWatch(value)
             | Operation::Write { value, .. } => Value::Int(*value),
             Operation::Generate
             | Operation::Read
             | Operation::FinalRead
+            | Operation::ReadAccounts(_)
+            | Operation::Dequeue
+            | Operation::Drain
+            | Operation::RunTest
             | Operation::ReadKey(_) => Value::Nil,
+            Operation::Transfer { from, to, amount } => {
+                let fields = [("from", from), ("to", to), ("amount", amount)];
+                let fields = fields.map(|(name, number)| (name.into(), Value::Int(*number)));
+                Value::Map(Map::new(fields.into()).expect("the names differ"))
+            }
             Operation::Cas { from, to, .. } => Value::new_pair(Value::Int(*from), Value::Int(*to)),
             Operation::Send { key, message } => wrap(vec![
                 "send".into(),
@@ -136,13 +176,34 @@ impl Operation {
                     .map(|step| json!([step.f, step.key, step.value]));
                 ("txn", json!({ "txn": Json::from_iter(steps) }))
             }
+            Operation::Transfer { from, to, amount } => (
+                "transfer",
+                json!({ "from": from, "to": to, "amount": amount }),
+            ),
+            Operation::ReadAccounts(accounts) => ("read", json!({ "accounts": accounts })),
+            Operation::Enqueue(element) => ("enqueue", json!({ "element": element })),
+            Operation::Dequeue | Operation::Drain => ("dequeue", json!({})),
+            Operation::Put(value) => ("put", json!({ "value": value })),
+            Operation::Watch(after) | Operation::FinalWatch(after) => {
+                ("watch", json!({ "after": after }))
+            }
+            Operation::RunTest => ("test", json!({})),
         }
     }
 
     /// Such an operation changes nothing, so it fails if its outcome is unknown.
     pub(super) fn is_read(&self) -> bool {
-        use Operation::{Assign, FinalRead, Poll, Read, ReadKey};
-        matches!(self, Read | FinalRead | ReadKey(_) | Poll | Assign(_))
+        use Operation::{Assign, FinalRead, FinalWatch, Poll, Read, ReadAccounts, ReadKey, Watch};
+        matches!(
+            self,
+            Read | FinalRead
+                | ReadKey(_)
+                | ReadAccounts(_)
+                | Poll
+                | Assign(_)
+                | Watch(_)
+                | FinalWatch(_)
+        )
     }
 }
 
@@ -162,6 +223,8 @@ pub(super) struct Generator {
     /// In `lin-kv`, each group has an entry. Otherwise, these are the keys that all clients use.
     keys: Vec<ActiveKey>,
     next_key: i64,
+    /// In `watch`, the last revision that each client has seen.
+    revisions: Vec<i64>,
 }
 
 #[derive(Default)]
@@ -186,6 +249,7 @@ impl Generator {
             next_element: 0,
             keys: (0..count.into()).map(ActiveKey::new).collect(),
             next_key: count.into(),
+            revisions: vec![0; clients as usize],
         }
     }
 
@@ -195,6 +259,8 @@ impl Generator {
         // Maelstrom's `g-counter` omits the negative half of the adds.
         let is_read = match self.config.workload {
             Workload::GCounter => draws.below(3) > 0,
+            // Elements must wait in the queue, so that a fault can lose them.
+            Workload::Queue => draws.below(3) == 0,
             _ => draws.below(2) == 0,
         };
 
@@ -205,6 +271,13 @@ impl Generator {
             Workload::Kafka => self.draw_log_operation(is_read, draws),
             Workload::TxnListAppend => self.draw_transaction("append", draws),
             Workload::TxnRwRegister => self.draw_transaction("w", draws),
+            Workload::Test => Operation::RunTest,
+            Workload::Bank if is_read => Operation::ReadAccounts(self.count_accounts() as i64),
+            Workload::Bank => self.draw_transfer(draws),
+            Workload::Queue if is_read => Operation::Dequeue,
+            Workload::Queue => Operation::Enqueue(self.take_element()),
+            Workload::Watch if is_read => Operation::Watch(self.revisions[client.index()]),
+            Workload::Watch => Operation::Put(self.take_element()),
             _ if is_read => Operation::Read,
             Workload::Broadcast => Operation::Broadcast(self.take_element()),
             Workload::GSet => Operation::AddElement(self.take_element()),
@@ -213,10 +286,53 @@ impl Generator {
         }
     }
 
+    /// Returns the operation with which `client` reads after the recovery.
+    pub(super) fn create_final_read(&self, client: ClientId) -> Operation {
+        match self.config.workload {
+            MaelstromWorkload::Queue => Operation::Drain,
+            MaelstromWorkload::Watch => Operation::FinalWatch(self.revisions[client.index()]),
+            _ => Operation::FinalRead,
+        }
+    }
+
+    /// `events` is the result of a watch. Returns true if it has a new revision.
+    pub(super) fn follow_events(&mut self, client: ClientId, events: &Value) -> bool {
+        let read_revision = |event: &Value| match event.as_pair()? {
+            (Value::Int(revision), _) => Some(*revision),
+            _ => None,
+        };
+        let last = events
+            .elements_of_list()
+            .iter()
+            .filter_map(read_revision)
+            .max();
+
+        let seen = &mut self.revisions[client.index()];
+        let before = *seen;
+        *seen = before.max(last.unwrap_or(before));
+        *seen > before
+    }
+
     pub(super) fn count_unknown_outcome(&mut self, operation: &Operation) {
         let register = operation.register();
         if let Some(active) = self.keys.iter_mut().find(|one| Some(one.key) == register) {
             active.unknown_outcomes += 1;
+        }
+    }
+
+    fn count_accounts(&self) -> u64 {
+        self.keys.len().max(2) as u64
+    }
+
+    fn draw_transfer(&self, draws: &mut impl Draw) -> Operation {
+        let accounts = self.count_accounts();
+        let from = draws.below(accounts);
+        let to = (from + draws.between(1, accounts - 1)) % accounts;
+
+        Operation::Transfer {
+            from: from as i64,
+            to: to as i64,
+            amount: draws.between(1, MAX_TRANSFER) as i64,
         }
     }
 

@@ -9,9 +9,10 @@ use super::client::ClientPool;
 use super::stderr_tail::StderrTail;
 use crate::base::keys::CheckSpec;
 use crate::base::long_text::{escape_terminal_controls, shorten_message};
-use crate::base::{NodeId, SimTime};
+use crate::base::{NodeId, SimTime, intern};
 use crate::guest::{GuestFailure, NodeLog};
-use crate::monitor::{Evidence, Monitor, Observations, PROGRAM_CHECK, Violations};
+use crate::monitor::{ASSERTIONS, Evidence, Monitor, Observations, PROGRAM_CHECK, Violations};
+use crate::workload::AssertionAccount;
 
 pub(in crate::protocols) const PROGRAM: CheckSpec = CheckSpec {
     name: PROGRAM_CHECK,
@@ -30,6 +31,8 @@ pub(in crate::protocols) enum Observation {
     Reported(String),
     /// What a fault has done to the files of a host. The log has it too.
     Damage(String),
+    /// A line for the log about an assertion, which [`ProgramRecords`] already has.
+    Assertion(String),
     Leads(Option<u64>),
     Failed(Failure),
 }
@@ -55,9 +58,10 @@ pub(in crate::protocols) enum Failure {
 impl fmt::Debug for Observation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Observation::Stderr(text) | Observation::Reported(text) | Observation::Damage(text) => {
-                f.write_str(&escape_terminal_controls(text))
-            }
+            Observation::Stderr(text)
+            | Observation::Reported(text)
+            | Observation::Damage(text)
+            | Observation::Assertion(text) => f.write_str(&escape_terminal_controls(text)),
             Observation::Leads(Some(term)) => write!(f, "leads in term {term}"),
             Observation::Leads(None) => f.write_str("no longer leads"),
             Observation::Failed(failure) => {
@@ -110,6 +114,9 @@ pub(in crate::protocols) struct ProgramRecords {
     pub(in crate::protocols) refusal: Option<String>,
     /// Says which program has reached a limit of the real machine.
     pub(in crate::protocols) reached_limit: Option<String>,
+    pub(in crate::protocols) assertions: AssertionAccount,
+    /// True once a phase before the run of real servers has reached its goal.
+    pub(in crate::protocols) is_phase_complete: bool,
 }
 
 impl ProgramRecords {
@@ -117,9 +124,13 @@ impl ProgramRecords {
         ProgramRecords {
             logs: vec![NodeLog::default(); nodes as usize],
             client_logs: vec![NodeLog::default(); clients as usize],
-            refusal: None,
-            reached_limit: None,
+            ..ProgramRecords::default()
         }
+    }
+
+    /// True if the run cannot go on.
+    pub(in crate::protocols) fn is_cut(&self) -> bool {
+        self.refusal.is_some() || self.reached_limit.is_some() || self.assertions.failure.is_some()
     }
 }
 
@@ -193,6 +204,20 @@ impl ProgramMonitor {
         self.tails[node.index()].quote_after(&text)
     }
 
+    /// The kind of a violation is the message of its assertion, so `shrink` keeps that one.
+    fn check_assertions(&mut self) {
+        let assertions = &self.records.borrow().assertions;
+        if assertions.has_assertions || assertions.unreadable.is_some() {
+            self.violations.add_check(ASSERTIONS);
+        }
+
+        if let Some(failure) = &assertions.failure {
+            let evidence = Evidence::new(intern(&failure.message), &*failure.text);
+            let evidence = evidence.with_nodes(failure.host.as_node());
+            (self.violations).record(failure.at, ASSERTIONS, Err(evidence));
+        }
+    }
+
     fn keep_damage(&mut self, at: SimTime, node: NodeId, text: &str) {
         self.records.borrow_mut().logs[node.index()].push(at, &format!("atropos: {text}"));
 
@@ -209,6 +234,10 @@ impl Monitor<Observation> for ProgramMonitor {
         match event {
             Observation::Stderr(text) => self.keep_line(at, node, text),
             Observation::Damage(text) => self.keep_damage(at, node, text),
+            Observation::Assertion(text) => {
+                self.keep_line(at, node, text);
+                self.check_assertions();
+            }
             Observation::Reported(_) | Observation::Leads(None) => {}
             Observation::Leads(Some(term)) => {
                 self.earlier.record(node, event);
@@ -240,6 +269,11 @@ impl Monitor<Observation> for ProgramMonitor {
         }
     }
 
+    /// Clients have no observations.
+    fn on_end(&mut self, _: SimTime) {
+        self.check_assertions();
+    }
+
     fn violations(&self) -> &Violations {
         &self.violations
     }
@@ -255,8 +289,6 @@ impl Monitor<Observation> for ProgramMonitor {
 
     fn is_workload_complete(&self) -> bool {
         let records = self.records.borrow();
-        self.clients.borrow().is_complete()
-            || records.refusal.is_some()
-            || records.reached_limit.is_some()
+        self.clients.borrow().is_complete() || records.is_cut() || records.is_phase_complete
     }
 }

@@ -76,6 +76,11 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     problems.extend(around.check_recovery_time(SimDuration::from_ns(u64::MAX)));
 
     let config = MaelstromConfig::from_settings(settings);
+    if config.workload == MaelstromWorkload::Test {
+        let message = "only the clients of `protocol = \"servers\"` are programs";
+        problems.push(KeyProblem::new("workload", message));
+    }
+
     problems.extend(around.declare_effects(|effects| declare_effects(&config, runner, effects)));
     problems
 }
@@ -124,8 +129,12 @@ pub(in crate::protocols) fn declare_effects_of_workload(
     };
 
     require(workload.has_final_reads(), &["recovery"]);
-    require(workload.has_transactions(), &["max_steps"]);
-    require(workload.has_key_pool(), &["writes_per_key", "clients.keys"]);
+    require(workload.has_steps(), &["max_steps"]);
+    require(workload.has_key_pool(), &["clients.keys"]);
+    require(
+        workload.has_key_pool() && workload != MaelstromWorkload::Bank,
+        &["writes_per_key"],
+    );
 
     effects.require(
         false,

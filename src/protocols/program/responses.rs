@@ -108,7 +108,9 @@ pub(super) fn interpret_response(
         // Maelstrom counts this read as failed, and so misses a register that forgets its value.
         (Some(KEY_DOES_NOT_EXIST), Operation::ReadKey(_)) => Answer::Ok(Value::Nil),
         (Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED), Operation::Cas { .. }) => Answer::Conflict,
-        (Some(TXN_CONFLICT), Operation::Transaction(_)) => Answer::Conflict,
+        (Some(TXN_CONFLICT), Operation::Transaction(_) | Operation::Transfer { .. }) => {
+            Answer::Conflict
+        }
         (Some(code), _) => classify_error(code),
         (None, _) => {
             let field = name_result_field(workload, operation);
@@ -174,9 +176,15 @@ fn name_result_field(workload: MaelstromWorkload, operation: &Operation) -> Opti
         Operation::Poll => "msgs",
         Operation::Assign(_) => "offsets",
         Operation::Transaction(_) => "txn",
+        Operation::ReadAccounts(_) | Operation::Dequeue | Operation::Drain => "value",
+        Operation::Put(_) => "revision",
+        Operation::Watch(_) | Operation::FinalWatch(_) => "events",
+        Operation::RunTest => "exit_code",
         Operation::Broadcast(_)
         | Operation::AddElement(_)
         | Operation::AddDelta(_)
+        | Operation::Transfer { .. }
+        | Operation::Enqueue(_)
         | Operation::Write { .. }
         | Operation::Cas { .. } => return None,
     })
@@ -273,6 +281,16 @@ fn read_result(
             read_transaction(workload, steps, value)
         }
         (Operation::Transaction(_), _) => reject("a list"),
+
+        (Operation::ReadAccounts(accounts), _) => read_balances(*accounts, &value),
+        (Operation::Put(written), Value::Int(_)) => {
+            Answer::Ok(Value::new_pair(value, Value::Int(*written)))
+        }
+        (Operation::Put(_), _) => reject("an integer"),
+        (Operation::Watch(_) | Operation::FinalWatch(_), Value::List(_) | Value::Nil) => {
+            read_events(value.elements_of_list())
+        }
+        (Operation::Watch(_) | Operation::FinalWatch(_), _) => reject("a list"),
         _ => Answer::Ok(value),
     }
 }
@@ -281,10 +299,49 @@ fn wrap_step(step: Vec<Value>) -> Value {
     Value::from(vec![Value::from(step)])
 }
 
+/// All accounts begin at 0, so an object may omit some. JSON has their numbers as texts.
+fn read_balances(accounts: i64, value: &Value) -> Answer {
+    let entries: Vec<(Value, Value)> = match value {
+        _ if unwrap_number(value).is_some() => {
+            return Answer::garbage("balances as `value`", value);
+        }
+        Value::Map(map) => map.to_vec(),
+        Value::List(list) => (0..).map(Value::Int).zip(list.iter().cloned()).collect(),
+        _ => return Answer::garbage("an object or a list of balances as `value`", value),
+    };
+
+    let mut balances = vec![Value::Int(0); accounts as usize];
+    for (account, balance) in entries {
+        let place = match &account {
+            Value::Text(text) => text.as_str().parse::<usize>().ok(),
+            other => other.to_string().parse().ok(),
+        };
+
+        match (place.and_then(|place| balances.get_mut(place)), &balance) {
+            (None, _) => return Answer::garbage(&format!("an account below {accounts}"), &account),
+            (Some(own), Value::Int(_)) => *own = balance,
+            (Some(_), Value::Nil) => {}
+            (Some(_), _) => return Answer::garbage("an integer as a balance", &balance),
+        }
+    }
+
+    let entries = (0..).map(Value::Int).zip(balances).collect();
+    Answer::Ok(Value::Map(Map::new(entries).expect("the accounts differ")))
+}
+
+fn read_events(events: &[Value]) -> Answer {
+    match events.iter().find(lacks_position) {
+        Some(event) => Answer::garbage("[revision, value] with an integer as the revision", event),
+        None => Answer::Ok(events.to_vec().into()),
+    }
+}
+
+fn lacks_position(pair: &&Value) -> bool {
+    !matches!(pair.as_pair(), Some((Value::Int(_), _)))
+}
+
 /// The result lacks the keys without messages.
 fn read_polled_messages(logs: &[(Value, Value)]) -> Answer {
-    let is_garbage = |pair: &&Value| !matches!(pair.as_pair(), Some((Value::Int(_), _)));
-
     let mut entries = Vec::new();
     for (key, messages) in logs {
         let list = match messages {
@@ -293,7 +350,7 @@ fn read_polled_messages(logs: &[(Value, Value)]) -> Answer {
             _ => return Answer::garbage("a list of [offset, message] for each key", messages),
         };
 
-        if let Some(pair) = list.iter().find(is_garbage) {
+        if let Some(pair) = list.iter().find(lacks_position) {
             return Answer::garbage("[offset, message] with an integer as the offset", pair);
         }
         if !list.is_empty() {

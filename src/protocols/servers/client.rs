@@ -2,19 +2,20 @@
 //!
 //! A [`MaelstromClient`] chooses the operations and records the history. The program stands where that
 //! client expects a node: it gets the body of each request as a line, and prints that of the response.
+//! In the workload `test`, a request starts the program instead, and its exit code is the response.
 
 use std::cell::RefMut;
 use std::rc::Rc;
 
 use serde_json::json;
 
-use super::deployment::{Deployment, refuse_after};
+use super::deployment::{Deployment, Phase, refuse_after};
 use super::node::{NO_REQUEST, ServerNode, draw_first_uptime};
 use crate::base::long_text::shorten_message;
 use crate::base::{Address, ClientId, Draw, NodeId, SimDuration, SimTime};
 use crate::guest::{
-    DiskEvent, GuestFailure, Host, HostEvent, HostTime, Output, START_OF_RUN_NS, Segment,
-    ServerConfig, SyncOutcome, find_host, find_ip_address,
+    DiskEvent, End, GuestFailure, Host, HostEvent, HostTime, Output, Segment, ServerConfig,
+    SyncOutcome, find_host, find_ip_address,
 };
 use crate::history::Event;
 use crate::process::{Client, ClientContext, ClientHost, ClientTimer, RequestId};
@@ -24,8 +25,11 @@ use crate::protocols::program::node::ProgramNode;
 use crate::protocols::program::responses::TEMPORARILY_UNAVAILABLE;
 use crate::protocols::program::stderr_tail::StderrTail;
 use crate::protocols::program::stdout::StdoutWatch;
+use crate::workload::MaelstromWorkload;
 
 const WAKE: ClientTimer = ClientTimer(TIMEOUT.0 + 1);
+/// The interval at which a client looks whether the cluster is formed.
+const FORMATION_PAUSE: SimDuration = SimDuration::from_ms(25);
 /// The host has one program.
 const PROGRAM: usize = 0;
 
@@ -37,6 +41,8 @@ pub(super) struct ServerClient {
     workload: MaelstromClient,
     /// `None` before the start, and after a failure, which ends the run.
     host: Option<Host>,
+    /// `None` until the cluster is formed.
+    id: Option<ClientId>,
     stderr: StderrTail,
 
     /// True once the current process has answered `init`.
@@ -54,25 +60,39 @@ struct Relay<'a, 'b> {
 
 impl Client<ServerNode> for ServerClient {
     fn start(&mut self, ctx: &mut Context) {
-        let host = self.deployment.create_host(ctx.id().into(), &self.config);
-        let uptime = draw_first_uptime(&mut ctx.random());
-
-        match host.and_then(|mut host| host.boot(uptime).map(|()| host)) {
-            Ok(host) => self.host = Some(host),
-            Err(error) => return self.refuse(&refuse_after(&error).to_string(), ctx),
+        if self.deployment.busy_nodes.get() > 0 {
+            return ctx.set_timer(WAKE, FORMATION_PAUSE);
         }
 
-        self.start_program(ctx);
+        self.id = Some(ctx.id());
+        let own = Address::from(ctx.id());
+        self.host = self.deployment.hosts_of_clients.borrow_mut().remove(&own);
+
+        if self.host.is_some() {
+            self.continue_after_startup(ctx);
+        } else {
+            self.boot(ctx);
+        }
         self.run(ctx, |_| {});
     }
 
     fn on_response(&mut self, _: NodeId, _: RequestId, segment: Segment, ctx: &mut Context) {
-        self.run(ctx, |host| host.receive(segment));
+        let deployment = Rc::clone(&self.deployment);
+        self.run(ctx, |host| deployment.deliver(segment, host));
     }
 
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut Context) {
         match (timer, &self.request) {
+            (WAKE, _) if self.id.is_none() => return self.start(ctx),
             (WAKE, _) => {}
+            (TIMEOUT, Some(_)) if self.runs_tests() => {
+                self.log("atropos: the test has timed out", ctx);
+                self.request = None;
+                if let Some(host) = &mut self.host {
+                    host.kill(PROGRAM);
+                }
+                self.relay(ctx, |workload, relay| workload.on_timer(timer, relay));
+            }
             // The program has never seen this request.
             (TIMEOUT, Some((_, Some(_)))) => {
                 let text = "the client program has not answered `init` since its restart";
@@ -85,7 +105,7 @@ impl Client<ServerNode> for ServerClient {
                 self.log("atropos: the request has timed out", ctx);
                 self.watch_stdout(ctx).on_timeout_of_only_request();
                 self.request = None;
-                self.start_program(ctx);
+                self.start_client(ctx);
                 self.relay(ctx, |workload, relay| workload.on_timer(timer, relay));
             }
             _ => self.relay(ctx, |workload, relay| workload.on_timer(timer, relay)),
@@ -102,6 +122,17 @@ impl Client<ServerNode> for ServerClient {
     }
 }
 
+impl Drop for ServerClient {
+    fn drop(&mut self) {
+        if self.deployment.is_handing_over()
+            && let Some((id, host)) = self.id.zip(self.host.take())
+        {
+            let mut hosts = self.deployment.hosts_of_clients.borrow_mut();
+            hosts.insert(id.into(), host);
+        }
+    }
+}
+
 impl ServerClient {
     pub(super) fn new(
         config: Rc<ServerConfig>,
@@ -113,6 +144,7 @@ impl ServerClient {
             deployment,
             workload,
             host: None,
+            id: None,
             stderr: StderrTail::default(),
             is_ready: false,
             has_started_workload: false,
@@ -120,20 +152,52 @@ impl ServerClient {
         }
     }
 
+    fn boot(&mut self, ctx: &mut Context) {
+        let host = self.deployment.create_host(ctx.id().into(), &self.config);
+        let uptime = draw_first_uptime(&mut ctx.random());
+
+        match host.and_then(|mut host| host.boot(uptime).map(|()| host)) {
+            Ok(host) => self.host = Some(host),
+            Err(error) => return self.refuse(&refuse_after(&error).to_string(), ctx),
+        }
+
+        if self.runs_tests() {
+            self.begin_requests(ctx);
+        } else {
+            self.start_client(ctx);
+        }
+    }
+
+    fn continue_after_startup(&mut self, ctx: &mut Context) {
+        for segment in self.deployment.take_segments_in_transit(ctx.id().into()) {
+            self.handle(HostEvent::Send(segment), ctx);
+        }
+        self.begin_requests(ctx);
+    }
+
+    fn runs_tests(&self) -> bool {
+        self.workload.cluster.config.workload == MaelstromWorkload::Test
+    }
+
     fn start_program(&mut self, ctx: &mut Context) {
+        let time = self.read_time(ctx);
+        let command = self.config.describe_client();
+        let command = command.expect("the scenario has a client");
+
+        if let Some(host) = &mut self.host {
+            host.set_time(time, false);
+            host.start(PROGRAM, &command, &self.config, ctx.random().next_u64());
+        }
+    }
+
+    fn start_client(&mut self, ctx: &mut Context) {
+        self.start_program(ctx);
+        self.is_ready = false;
         let Some(host) = &mut self.host else {
             return;
         };
 
-        let command = self
-            .config
-            .describe_client()
-            .expect("the scenario has a client");
-        host.set_time(read_time(ctx), false);
-        host.start(PROGRAM, &command, &self.config, ctx.random().next_u64());
-        self.is_ready = false;
-
-        let nodes = self.deployment.counts[0];
+        let nodes = self.deployment.conditions.counts[0];
         let addresses = (0..nodes).map(|node| find_ip_address(NodeId(node).into()).to_string());
         let init = json!({
             "type": "init",
@@ -148,11 +212,12 @@ impl ServerClient {
     }
 
     fn run(&mut self, ctx: &mut Context, act: impl FnOnce(&mut Host)) {
+        let time = self.read_time(ctx);
         let Some(host) = &mut self.host else {
             return;
         };
 
-        host.set_time(read_time(ctx), false);
+        host.set_time(time, false);
         act(host);
         for event in host.run() {
             self.handle(event, ctx);
@@ -173,6 +238,26 @@ impl ServerClient {
                 }
             }
             HostEvent::Output(_, Output::Log(text)) => self.log(&text, ctx),
+            HostEvent::Output(_, Output::Send(text)) if self.runs_tests() => self.log(&text, ctx),
+            HostEvent::Output(_, Output::Unflushed(_)) if self.runs_tests() => {}
+            HostEvent::Output(_, Output::Detaches) if self.runs_tests() => {
+                self.end_test(End::Exit(0), ctx);
+            }
+            HostEvent::Ended(
+                _,
+                GuestFailure::Ended(_) | GuestFailure::EndedUnread(_),
+                Some(end),
+            ) if self.runs_tests() => {
+                self.end_test(end, ctx);
+            }
+            HostEvent::SdkLine(_, line) => {
+                for text in self
+                    .deployment
+                    .read_assertions(&line, ctx.now(), ctx.id().into())
+                {
+                    self.log(&format!("atropos: {text}"), ctx);
+                }
+            }
             HostEvent::Output(_, Output::Call(call)) => {
                 let mut records = self.deployment.records.borrow_mut();
                 records.client_logs[ctx.id().index()].push(ctx.now(), &format!("thread {call}"));
@@ -212,6 +297,25 @@ impl ServerClient {
         }
     }
 
+    /// As in a shell, a signal gives an exit code above 128.
+    fn end_test(&mut self, end: End, ctx: &mut Context) {
+        if self.request.is_none() {
+            return;
+        }
+
+        let code = match end {
+            End::Exit(code) => code,
+            End::Signal(signal) => 128 + signal,
+        };
+        self.log(
+            &format!("atropos: the test exits with the code {code}"),
+            ctx,
+        );
+
+        let response = json!({ "type": "test_ok", "exit_code": code });
+        self.accept_response(&response.to_string(), ctx);
+    }
+
     fn accept_line(&mut self, line: &str, ctx: &mut Context) -> Result<(), String> {
         let body = Body::parse(line);
         let body = body.ok_or("expected one object in JSON; print everything else to stderr")?;
@@ -240,7 +344,7 @@ impl ServerClient {
             Some(Endpoint::Node(node)) => node,
             _ => find_host(host.parse().ok()?)?.as_node()?,
         };
-        (node.0 < self.deployment.counts[0]).then_some(node)
+        (node.0 < self.deployment.conditions.counts[0]).then_some(node)
     }
 
     fn begin_requests(&mut self, ctx: &mut Context) {
@@ -250,6 +354,10 @@ impl ServerClient {
             .borrow_mut()
             .ready_clients
             .insert(ctx.id());
+
+        if self.deployment.phase.get() != Phase::Run {
+            return self.deployment.review_phase();
+        }
 
         if !std::mem::replace(&mut self.has_started_workload, true) {
             self.relay(ctx, |workload, relay| workload.start(relay));
@@ -289,11 +397,16 @@ impl ServerClient {
         }
     }
 
-    fn pass_request_on(&mut self, ctx: &Context) {
-        if self.is_ready
-            && let Some(host) = &mut self.host
-            && let Some(line) = self.request.as_mut().and_then(|(_, line)| line.take())
-        {
+    fn pass_request_on(&mut self, ctx: &mut Context) {
+        let request = self.request.as_mut().filter(|_| self.is_ready);
+        let Some(line) = request.and_then(|(_, line)| line.take()) else {
+            return;
+        };
+
+        if self.runs_tests() {
+            self.log("atropos: the test starts", ctx);
+            self.start_program(ctx);
+        } else if let Some(host) = &mut self.host {
             host.write_line(PROGRAM, line);
             self.watch_stdout(ctx).on_request();
         }
@@ -322,15 +435,15 @@ impl ServerClient {
         let refusal = &mut self.deployment.records.borrow_mut().refusal;
         refusal.get_or_insert(self.stderr.quote_after(&reason));
     }
-}
 
-fn read_time(ctx: &Context) -> HostTime {
-    let now = ctx.now();
-    HostTime {
-        steady: now,
-        wall_ns: START_OF_RUN_NS + now.as_ns(),
-        simulated: now,
-        next_stop: None,
+    fn read_time(&self, ctx: &Context) -> HostTime {
+        let now = self.deployment.to_time_of_hosts(ctx.now());
+        HostTime {
+            steady: now,
+            wall_ns: self.deployment.read_wall_clock(ctx.now()),
+            simulated: now,
+            next_stop: None,
+        }
     }
 }
 

@@ -4,20 +4,57 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use crate::base::{Address, NodeId, Probability, SimTime};
-use crate::guest::{GuestFailure, Host, Segment, ServerConfig};
+use super::assertions::read_assertions;
+use super::tasks::Tasks;
+use crate::base::{Address, Digest, NodeId, Probability, SimDuration, SimTime};
+use crate::guest::{DiskImage, GuestFailure, Host, START_OF_RUN_NS, Segment, ServerConfig};
 use crate::protocols::program::monitor::ProgramRecords;
 use crate::workload::{DeadServer, MessageCounts, ServerAccount};
 
-pub(super) struct Deployment {
+/// Each phase is a simulation of its own, whose time begins at 0.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Phase {
+    /// The hosts run the commands of `prepare`.
+    Preparation,
+    /// The cluster starts without faults, until it is ready.
+    Startup,
+    Run,
+}
+
+/// What the hosts know of the scenario, beside the section `[servers]`.
+pub(super) struct Conditions {
     /// The numbers of nodes and of clients.
     pub(super) counts: [u32; 2],
     /// The key `disk.torn`.
-    torn: Probability,
+    pub(super) torn: Probability,
     /// The key `limits.memory_bytes`.
-    memory_bytes: Option<u64>,
+    pub(super) memory_bytes: Option<u64>,
+    /// The key `liveness.after`.
+    pub(super) end_of_faults: SimTime,
+}
+
+pub(super) struct Deployment {
+    pub(super) conditions: Conditions,
+    /// One for each node, or none without `prepare`.
+    pub(super) images: Arc<[DiskImage]>,
+
+    pub(super) phase: Cell<Phase>,
+    /// True if the user sees the current phase as the run.
+    pub(super) is_shown: Cell<bool>,
+    /// The number of nodes that have not finished their steps of this phase.
+    pub(super) busy_nodes: Cell<u32>,
+    /// The time of the hosts at which the run has begun.
+    pub(super) start_of_run: Cell<SimDuration>,
+    /// The segments of the startup that have not arrived, with their senders.
+    in_transit: RefCell<Vec<(Address, Segment)>>,
+
     pub(super) machines: Vec<RefCell<Machine>>,
+    /// The hosts of the clients, between the startup and the run.
+    pub(super) hosts_of_clients: RefCell<BTreeMap<Address, Host>>,
+    /// The nodes that a command has removed from the cluster.
+    pub(super) removed: RefCell<BTreeSet<NodeId>>,
     /// The latest report of a client, with its term.
     pub(super) leader: Cell<Option<(NodeId, u64)>>,
     last_term: Cell<u64>,
@@ -31,6 +68,12 @@ pub(super) struct Deployment {
 pub(super) struct Machine {
     /// `None` until the first start, and if that has failed.
     pub(super) host: Option<Host>,
+    /// Between the startup and the run, the processes that have yet to start.
+    pub(super) planned_starts: Option<BTreeMap<usize, SimTime>>,
+    /// Between the startup and the run, the steps that go on in the background.
+    pub(super) tasks: Tasks,
+    /// The steady clock of the host minus that of its node.
+    pub(super) steady_shift: SimDuration,
     /// The simulated time of the last start, or `None` while a fault has stopped the node.
     pub(super) up_since: Option<SimTime>,
     /// What each process has turned out to be, by its name.
@@ -46,6 +89,8 @@ pub(super) struct Machine {
     pub(super) corrupt_records: usize,
     /// The files as the scenario has them. The servers may have changed them since.
     pub(super) installed: BTreeMap<&'static str, String>,
+    /// Those that the prepared disk has got.
+    pub(super) prepared: Vec<(&'static str, String)>,
     pub(super) mapped_files: BTreeSet<String>,
 }
 
@@ -58,29 +103,116 @@ pub(super) struct Conduct {
 }
 
 impl Deployment {
-    pub(super) fn new(
-        counts: [u32; 2],
-        torn: Probability,
-        memory_bytes: Option<u64>,
-        records: Rc<RefCell<ProgramRecords>>,
-    ) -> Self {
+    pub(super) fn new(conditions: Conditions, phase: Phase, images: Arc<[DiskImage]>) -> Self {
+        let counts = conditions.counts;
+
         Deployment {
-            counts,
-            torn,
-            memory_bytes,
+            conditions,
+            images,
+            phase: Cell::new(phase),
+            is_shown: Cell::new(phase == Phase::Run),
+            busy_nodes: Cell::new(if phase == Phase::Run { 0 } else { counts[0] }),
+            start_of_run: Cell::default(),
+            in_transit: RefCell::default(),
             machines: (0..counts[0]).map(|_| RefCell::default()).collect(),
+            hosts_of_clients: RefCell::default(),
+            removed: RefCell::default(),
             leader: Cell::new(None),
             last_term: Cell::new(0),
-            records,
+            records: Rc::new(RefCell::new(ProgramRecords::new(counts[0], counts[1]))),
             account: RefCell::new(ServerAccount::default()),
             segments: Cell::default(),
         }
     }
 
-    pub(super) fn create_host(&self, name: Address, config: &ServerConfig) -> io::Result<Host> {
-        let mut host = Host::new(name, self.counts, config, self.torn)?;
+    /// True if a phase before the run has reached its goal.
+    pub(super) fn is_phase_complete(&self) -> bool {
+        self.records.borrow().is_phase_complete
+    }
 
-        if let Some(bytes) = self.memory_bytes {
+    /// True if the processes go on in the run, although their simulation ends.
+    pub(super) fn is_handing_over(&self) -> bool {
+        self.phase.get() == Phase::Startup && self.is_phase_complete()
+    }
+
+    /// Call this function after a node has finished its steps, or a client has become ready.
+    pub(super) fn review_phase(&self) {
+        let ready_clients = self.account.borrow().ready_clients.len();
+        let is_complete = match self.phase.get() {
+            Phase::Preparation => true,
+            Phase::Startup => ready_clients == self.conditions.counts[1] as usize,
+            Phase::Run => false,
+        };
+
+        self.records.borrow_mut().is_phase_complete = is_complete && self.busy_nodes.get() == 0;
+    }
+
+    /// The startup has ended at the time `end`.
+    pub(super) fn begin_run(&self, end: SimTime) {
+        let length = end.since(SimTime::ZERO);
+        self.phase.set(Phase::Run);
+        self.is_shown.set(true);
+        self.start_of_run.set(length);
+        self.segments.take();
+        self.account.borrow_mut().ready_after = Some(length);
+
+        let records = &mut *self.records.borrow_mut();
+        records.is_phase_complete = false;
+        for log in records.logs.iter_mut().chain(&mut records.client_logs) {
+            log.begin_run(end);
+        }
+    }
+
+    /// Converts a time of the current simulation into the simulated time of the hosts.
+    pub(super) fn to_time_of_hosts(&self, time: SimTime) -> SimTime {
+        time + self.start_of_run.get()
+    }
+
+    fn to_time_of_run(&self, time: SimTime) -> SimTime {
+        SimTime::from_ns(time.as_ns().saturating_sub(self.start_of_run.get().as_ns()))
+    }
+
+    /// `clock` is the wall clock of a node or client. Files must not come from the future, so the
+    /// preparation lies before all that follows.
+    pub(super) fn read_wall_clock(&self, clock: SimTime) -> u64 {
+        const TIME_BEFORE_STARTUP: SimDuration = SimDuration::from_secs(7_200);
+
+        let wall_ns = START_OF_RUN_NS.saturating_add(self.to_time_of_hosts(clock).as_ns());
+        match self.phase.get() {
+            Phase::Preparation => wall_ns - TIME_BEFORE_STARTUP.as_ns(),
+            Phase::Startup | Phase::Run => wall_ns,
+        }
+    }
+
+    /// Returns a sentence about each assertion in `line`.
+    pub(super) fn read_assertions(&self, line: &str, at: SimTime, host: Address) -> Vec<String> {
+        read_assertions(line, (at, host), &mut self.records.borrow_mut().assertions)
+    }
+
+    pub(super) fn deliver(&self, segment: Segment, host: &mut Host) {
+        if self.phase.get() == Phase::Startup {
+            let mut in_transit = self.in_transit.borrow_mut();
+            let digest = Digest::of(&segment);
+
+            if let Some(place) = (in_transit.iter()).position(|(_, one)| Digest::of(one) == digest)
+            {
+                in_transit.remove(place);
+            }
+        }
+        host.receive(segment);
+    }
+
+    /// Returns the segments that `sender` must send again, because the startup has ended first.
+    pub(super) fn take_segments_in_transit(&self, sender: Address) -> Vec<Segment> {
+        let mut in_transit = self.in_transit.borrow_mut();
+        let own = in_transit.extract_if(.., |(from, _)| *from == sender);
+        own.map(|(_, segment)| segment).collect()
+    }
+
+    pub(super) fn create_host(&self, name: Address, config: &ServerConfig) -> io::Result<Host> {
+        let mut host = Host::new(name, self.conditions.counts, config, self.conditions.torn)?;
+
+        if let Some(bytes) = self.conditions.memory_bytes {
             host.limit_memory(bytes);
         }
         Ok(host)
@@ -90,8 +222,12 @@ impl Deployment {
     pub(super) fn route(&self, sender: Address, segment: &Segment) -> Option<Address> {
         let receiver = segment.find_receiver()?;
         let is_client = |host: Address| host.as_node().is_none();
-        if receiver.index() >= self.counts[usize::from(is_client(receiver))] as usize {
+        if receiver.index() >= self.conditions.counts[usize::from(is_client(receiver))] as usize {
             return None;
+        }
+
+        if self.phase.get() == Phase::Startup {
+            self.in_transit.borrow_mut().push((sender, segment.clone()));
         }
 
         let mut counts = self.segments.get();
@@ -128,14 +264,17 @@ impl Deployment {
             account
                 .log_files
                 .extend(host.read_log_files().map(|text| (node, text)));
-            account
-                .dead_servers
-                .extend(host.find_dead_port().map(|dead| DeadServer {
+
+            let dead = host.find_dead_port();
+            if let Some(dead) = dead.filter(|_| !self.removed.borrow().contains(&node)) {
+                let unasked_end = dead.end_of_process.filter(|_| !machine.may_have_stopped);
+                account.dead_servers.push(DeadServer {
                     node,
                     port: dead.port,
-                    first_refusal: dead.first_refusal,
-                    unasked_end: dead.end_of_process.filter(|_| !machine.may_have_stopped),
-                }));
+                    first_refusal: self.to_time_of_run(dead.first_refusal),
+                    unasked_end: unasked_end.map(|end| self.to_time_of_run(end)),
+                });
+            }
         }
         account
     }

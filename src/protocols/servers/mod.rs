@@ -1,15 +1,22 @@
 //! Real servers, which talk over TCP and keep files. `docs/tutorials/server.md` describes them.
 //!
+//! * `protocol` prepares the disks, starts the cluster, and then makes the run.
 //! * `node` connects a [`Host`](crate::guest::Host) to the simulator, and supervises its processes.
-//!   `templates` turns the settings into its commands and files.
+//!   `templates` turns the settings into its commands and files. `tasks` runs its steps and its
+//!   `commands`, and `moments` names the times at which faults matter most.
 //! * `client` runs the user's client program on a host of its own, and gives it the requests of
-//!   Maelstrom's workloads.
+//!   the workload.
+//! * `assertions` reads what programs assert about themselves.
 //! * `deployment` has what outlasts a crash, and what nodes and clients share.
 
+mod assertions;
 mod client;
+mod commands;
 mod deployment;
+mod moments;
 mod node;
 mod protocol;
+mod tasks;
 mod templates;
 
 pub(super) use protocol::PROTOCOL;

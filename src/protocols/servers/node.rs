@@ -4,33 +4,27 @@
 //! The engine's disk only times the syncs, and lets them fail. The host has the data.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::convert::Infallible;
 use std::fmt;
 use std::io;
 use std::rc::Rc;
 
-use super::deployment::{Conduct, Deployment, Machine, refuse_after};
+use super::commands::Command;
+use super::deployment::{Conduct, Deployment, Machine, Phase, refuse_after};
+use super::moments::{ANSWERS, CREATES, LEADS, RECOVERS, RENAMES, SYNCED, SYNCS};
+use super::tasks::Tasks;
 use super::templates::{HostPlan, ProcessPlan};
 use crate::base::keys::Moment;
 use crate::base::{Address, ClientId, Damaged, Draw, NodeId, SimDuration, SimTime};
+use crate::faults::choose_item;
 use crate::guest::{
-    DiskEvent, End, GuestFailure, Host, HostEvent, HostTime, Output, START_OF_RUN_NS, Segment,
-    ServerConfig, SyncOutcome,
+    DiskEvent, End, GuestFailure, Host, HostEvent, HostTime, Output, Segment, ServerConfig,
+    SyncOutcome,
 };
 use crate::process::{
     Boot, BootKind, Context, DiskError, JournalId, Payload, Process, RequestId, StateDescription,
     Ticket,
 };
 use crate::protocols::program::monitor::{Failure, Observation};
-
-pub(super) const LEADS: Moment = Moment {
-    name: "leads",
-    doc: "A client has reported that a server has become the leader.",
-};
-pub(super) const SYNCS: Moment = Moment {
-    name: "syncs",
-    doc: "A server begins the sync of a file or a folder.",
-};
 
 /// Segments belong to no single request.
 pub(super) const NO_REQUEST: RequestId = RequestId(0);
@@ -51,13 +45,16 @@ pub(super) struct NodeConfig {
 }
 
 pub(super) struct ServerNode {
-    id: NodeId,
-    config: Rc<ServerConfig>,
-    deployment: Rc<Deployment>,
-    plan: HostPlan,
+    pub(super) id: NodeId,
+    pub(super) config: Rc<ServerConfig>,
+    pub(super) deployment: Rc<Deployment>,
+    pub(super) plan: HostPlan,
+    pub(super) tasks: Tasks,
 
     /// The time on the steady clock at which each process that does not run will start.
-    starts: BTreeMap<usize, SimTime>,
+    pub(super) starts: BTreeMap<usize, SimTime>,
+    /// On the steady clock.
+    pub(super) blocks_clients_until: SimTime,
     /// The wall clock minus the steady clock.
     clock_offset: u64,
     /// For each record without a result, whether it stands for a sync.
@@ -65,8 +62,10 @@ pub(super) struct ServerNode {
     reported_term: Option<u64>,
 
     is_first_start: bool,
+    /// True from a restart until the first data for a client.
+    pub(super) is_recovering: bool,
     has_disk_error: bool,
-    is_stopping: bool,
+    pub(super) is_stopping: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -109,57 +108,71 @@ impl Process for ServerNode {
     type Record = Record;
     type Request = Segment;
     type Response = Segment;
-    type Admin = Infallible;
+    type Admin = Command;
     type Observation = Observation;
     type Timer = Wake;
 
     const HAS_OWN_FILES: bool = true;
 
     fn start(config: &NodeConfig, boot: Boot<Record>, ctx: &mut Context<Self>) -> Self {
-        let plan = HostPlan::new(&config.servers, ctx.id(), config.deployment.counts[0]);
-        let plan = plan.expect("the scenario reader has rendered the templates");
-
-        let delay = SimDuration::from_ns(ctx.random().between(1, START_SPREAD.as_ns()));
-        let start = ctx.inspect_machine().steady_clock + delay;
+        // The reader of the scenario has tried each of the `variables`, but not each combination.
+        let plan = HostPlan::new(
+            &config.servers,
+            ctx.id(),
+            config.deployment.conditions.counts[0],
+        );
+        let plan = plan.unwrap_or_else(|problem| {
+            let failure = GuestFailure::CannotStart(problem.message);
+            ctx.observe(Observation::Failed(Failure::Guest(failure)));
+            HostPlan::default()
+        });
 
         let mut node = ServerNode {
             id: ctx.id(),
             config: Rc::clone(&config.servers),
             deployment: Rc::clone(&config.deployment),
-            starts: (0..plan.processes.len())
-                .map(|index| (index, start))
-                .collect(),
             plan,
+            tasks: Tasks::default(),
+            starts: BTreeMap::new(),
+            blocks_clients_until: SimTime::ZERO,
             clock_offset: 0,
             records: VecDeque::new(),
             reported_term: None,
             is_first_start: boot.kind == BootKind::First,
+            is_recovering: boot.kind != BootKind::First,
             has_disk_error: false,
             is_stopping: false,
         };
 
         let mut machine = config.deployment.machines[node.id.index()].borrow_mut();
-        if let Err(error) = node.prepare_files(&mut machine, boot, ctx) {
-            machine.host = None;
-            ctx.observe(Observation::Failed(Failure::Guest(refuse_after(&error))));
+        match machine.planned_starts.take() {
+            Some(starts) => node.continue_after_startup(starts, &mut machine, ctx),
+            None => node.boot(boot, &mut machine, ctx),
         }
-        machine.up_since = Some(ctx.inspect_machine().simulated_time);
         drop(machine);
 
-        node.run(ctx, |_| {});
+        node.run(ctx, |_, _, _| {});
         node
     }
 
     fn on_message(&mut self, _: NodeId, segment: Segment, ctx: &mut Context<Self>) {
-        self.run(ctx, |host| host.receive(segment));
+        self.run(ctx, |node, host, _| node.deployment.deliver(segment, host));
     }
 
     fn on_request(&mut self, _: ClientId, _: RequestId, segment: Segment, ctx: &mut Context<Self>) {
-        self.run(ctx, |host| host.receive(segment));
+        self.run(ctx, |node, host, _| {
+            if !node.blocks_clients(host) {
+                node.deployment.deliver(segment, host);
+            }
+        });
     }
 
     fn on_timer(&mut self, _: Wake, ctx: &mut Context<Self>) {
-        self.run(ctx, |_| {});
+        self.run(ctx, |_, _, _| {});
+    }
+
+    fn on_admin(&mut self, command: Command, ctx: &mut Context<Self>) {
+        self.execute(command, ctx);
     }
 
     fn on_durable(&mut self, _: Ticket, result: Result<(), DiskError>, ctx: &mut Context<Self>) {
@@ -175,20 +188,20 @@ impl Process for ServerNode {
         };
 
         self.has_disk_error |= outcome == SyncOutcome::Failed;
-        self.run(ctx, |host| host.end_sync(outcome));
+        self.run(ctx, |_, host, _| host.end_sync(outcome));
+        ctx.report_moment(&SYNCED, None);
     }
 
     fn on_connection_closed(&mut self, peer: NodeId, ctx: &mut Context<Self>) {
-        let (own, deployment) = (self.id, Rc::clone(&self.deployment));
-        self.run(ctx, |host| {
-            deployment.accept_notice_of_exit(peer, own.into(), host);
+        self.run(ctx, |node, host, _| {
+            (node.deployment).accept_notice_of_exit(peer, node.id.into(), host);
         });
     }
 
     fn on_shutdown(&mut self, ctx: &mut Context<Self>) {
         self.is_stopping = true;
         self.starts.clear();
-        self.run(ctx, Host::terminate_all);
+        self.run(ctx, |_, host, _| host.terminate_all());
     }
 
     fn is_handing_over(&self) -> bool {
@@ -208,9 +221,13 @@ impl Process for ServerNode {
     }
 }
 
-/// The engine drops the process at a crash and at a kill.
+/// The engine drops the process at a crash, at a kill, and at the end of a phase.
 impl Drop for ServerNode {
     fn drop(&mut self) {
+        if self.deployment.is_handing_over() {
+            return self.hand_over();
+        }
+
         if self.leads().is_some() {
             self.deployment.leader.set(None);
         }
@@ -232,6 +249,65 @@ impl Drop for ServerNode {
 }
 
 impl ServerNode {
+    fn boot(&mut self, boot: Boot<Record>, machine: &mut Machine, ctx: &mut Context<Self>) {
+        let delay = SimDuration::from_ns(ctx.random().between(1, START_SPREAD.as_ns()));
+        let time = self.read_time(machine, ctx);
+        let start = time.steady + delay;
+
+        let phase = self.deployment.phase.get();
+        if phase != Phase::Preparation {
+            let indices = 0..self.plan.processes.len();
+            self.starts = indices.map(|index| (index, start)).collect();
+        }
+        self.tasks = match phase {
+            Phase::Preparation => Tasks::with_steps(&self.plan.prepare, start),
+            Phase::Startup => Tasks::with_steps(&self.plan.form, time.steady + START_SPREAD),
+            Phase::Run => Tasks::default(),
+        };
+
+        if let Err(error) = self.prepare_files(machine, boot, ctx) {
+            machine.host = None;
+            ctx.observe(Observation::Failed(Failure::Guest(refuse_after(&error))));
+        }
+        machine.up_since = Some(time.simulated);
+    }
+
+    /// The processes outlast the simulation of the startup, but its disks do not.
+    fn hand_over(&mut self) {
+        let machine = &mut *self.deployment.machines[self.id.index()].borrow_mut();
+        machine.planned_starts = Some(std::mem::take(&mut self.starts));
+
+        if let Some(host) = &mut machine.host {
+            for _ in self.records.iter().filter(|is_sync| **is_sync) {
+                host.end_sync(SyncOutcome::Durable);
+            }
+        }
+        machine.tasks = std::mem::take(&mut self.tasks);
+    }
+
+    fn continue_after_startup(
+        &mut self,
+        starts: BTreeMap<usize, SimTime>,
+        machine: &mut Machine,
+        ctx: &mut Context<Self>,
+    ) {
+        self.starts = starts;
+        self.tasks = std::mem::take(&mut machine.tasks);
+        let Some(host) = &mut machine.host else {
+            return;
+        };
+
+        // A clock that has run fast must not go back.
+        let length = self.deployment.start_of_run.get();
+        let steady = ctx.inspect_machine().steady_clock;
+        machine.steady_shift = length.max(host.read_steady_clock().max(steady).since(steady));
+        host.set_start_of_run(SimTime::ZERO + length);
+
+        for segment in self.deployment.take_segments_in_transit(self.id.into()) {
+            self.handle(HostEvent::Send(segment), machine, ctx);
+        }
+    }
+
     /// Applies the faults since the last start, and writes the files that the scenario has changed.
     fn prepare_files(
         &mut self,
@@ -239,11 +315,16 @@ impl ServerNode {
         mut boot: Boot<Record>,
         ctx: &mut Context<Self>,
     ) -> io::Result<()> {
+        let time = self.read_time(machine, ctx);
         let is_new = machine.host.is_none();
         let host = match &mut machine.host {
             Some(host) => host,
             none => none.insert(self.deployment.create_host(self.id.into(), &self.config)?),
         };
+
+        if is_new && self.deployment.is_shown.get() {
+            host.set_start_of_run(SimTime::ZERO);
+        }
 
         let state = ctx.inspect_machine();
         let (crashes, last_crash) = state.crashes;
@@ -257,6 +338,7 @@ impl ServerNode {
             machine.installed.clear();
             machine.corrupt_records = 0;
         } else if has_crashed {
+            let last_crash = self.deployment.to_time_of_hosts(last_crash);
             let [lost, torn] = host.crash_disk(last_crash, &mut ctx.random())?;
 
             let mut account = self.deployment.account.borrow_mut();
@@ -270,17 +352,29 @@ impl ServerNode {
             .filter(|record| matches!(record, Err(Damaged::Corrupt)))
             .count();
         for _ in std::mem::replace(&mut machine.corrupt_records, corrupt)..corrupt {
-            host.corrupt_disk(&mut ctx.random())?;
+            let kind = choose_item(&mut ctx.random(), &self.config.list_kinds_of_damage());
+            host.damage_disk(kind.expect("there is a default"), &mut ctx.random())?;
         }
 
         // A server may refuse to start with damaged files.
         self.has_disk_error = corrupt > 0;
 
-        host.set_time(read_time(ctx), false);
+        host.set_time(time, false);
         if is_new {
             host.boot(draw_first_uptime(&mut ctx.random()))?;
         } else if has_crashed || is_replaced {
             host.boot(draw_between(UPTIME_AFTER_CRASH, &mut ctx.random()))?;
+        }
+
+        // The image has the files of the scenario, as the steps have left them.
+        if let Some(image) = self.deployment.images.get(self.id.index())
+            && (is_new || is_replaced)
+        {
+            host.install_image(image)?;
+            if is_new {
+                machine.prepared.clone_from(&self.plan.files);
+            }
+            machine.installed.extend(machine.prepared.iter().cloned());
         }
 
         for (path, text) in &self.plan.files {
@@ -291,14 +385,18 @@ impl ServerNode {
         Ok(())
     }
 
-    fn run(&mut self, ctx: &mut Context<Self>, act: impl FnOnce(&mut Host)) {
+    pub(super) fn run(
+        &mut self,
+        ctx: &mut Context<Self>,
+        act: impl FnOnce(&mut Self, &mut Host, &mut Context<Self>),
+    ) {
         let deployment = Rc::clone(&self.deployment);
         let machine = &mut *deployment.machines[self.id.index()].borrow_mut();
+        let time = self.read_time(machine, ctx);
         let Some(host) = &mut machine.host else {
             return;
         };
 
-        let time = read_time(ctx);
         host.set_time(time, ctx.inspect_machine().is_disk_full);
 
         let offset = time.wall_ns.wrapping_sub(time.steady.as_ns());
@@ -306,23 +404,25 @@ impl ServerNode {
             host.announce_clock_step();
         }
 
-        act(host);
+        act(self, host, ctx);
         self.starts.retain(|index, start| {
             let is_due = *start <= time.steady;
             if is_due {
-                let ProcessPlan { name, command } = &self.plan.processes[*index];
-                ctx.observe(Observation::Stderr(format!("atropos: `{name}` starts")));
+                let ProcessPlan { name, command, .. } = &self.plan.processes[*index];
+                log(format!("`{name}` starts"), ctx);
                 host.start(*index, command, &self.config, ctx.random().next_u64());
             }
             !is_due
         });
+        self.start_due_step(host, ctx);
 
         for event in host.run() {
             self.handle(event, machine, ctx);
         }
 
         let sleep = machine.host.as_ref().and_then(Host::find_sleep);
-        let starts = self.starts.values().map(|start| start.since(time.steady));
+        let starts = self.starts.values().chain(&self.tasks.next_step);
+        let starts = starts.map(|start| start.since(time.steady));
         match starts.chain(sleep).min() {
             Some(sleep) => ctx.set_timer_until_step(Wake, sleep),
             None => ctx.cancel_timer(Wake),
@@ -336,14 +436,7 @@ impl ServerNode {
 
     fn handle(&mut self, event: HostEvent, machine: &mut Machine, ctx: &mut Context<Self>) {
         match event {
-            HostEvent::Send(segment) => {
-                let receiver = self.deployment.route(self.id.into(), &segment);
-                if let Some(node) = receiver.and_then(Address::as_node) {
-                    ctx.send(node, segment);
-                } else if let Some(client) = receiver.and_then(Address::as_client) {
-                    ctx.reply(client, NO_REQUEST, segment);
-                }
-            }
+            HostEvent::Send(segment) => self.send(segment, machine, ctx),
             HostEvent::Output(index, Output::Send(text) | Output::Log(text)) => {
                 ctx.observe(Observation::Stderr(self.attribute(index, text)));
             }
@@ -355,34 +448,86 @@ impl ServerNode {
                     self.attribute(index, format!("thread {call}")),
                 ));
             }
+            HostEvent::Output(index, Output::Detaches) if self.is_task(index) => {
+                self.detach_task(index, machine, ctx);
+            }
             HostEvent::Output(index, Output::Detaches) => {
                 self.handle_detachment(index, machine, ctx);
             }
             HostEvent::Output(..) => {}
+            HostEvent::Ended(index, failure, end) if self.is_task(index) => {
+                self.end_task(index, (failure, end), machine, ctx);
+            }
             HostEvent::Ended(index, failure, end) => {
                 if self.is_stopping && end.is_some_and(|end| !end.is_usual_after_sigterm()) {
                     self.report_failed_shutdown(index, &failure);
                 }
 
                 let is_script = !self.find_conduct(index, machine).is_server;
-                self.handle_end(index, failure, is_script && end == Some(End::Exit(0)), ctx);
+                let has_done_its_job = is_script && end == Some(End::Exit(0));
+                self.handle_end(index, failure, has_done_its_job, machine, ctx);
             }
+            HostEvent::Serves(index) if self.is_task(index) => {}
             HostEvent::Serves(index) => self.find_conduct(index, machine).is_server = true,
             HostEvent::Listens(address) => {
-                ctx.observe(Observation::Stderr(format!(
-                    "atropos: a process listens on {address}"
-                )));
+                log(format!("a process listens on {address}"), ctx);
+                self.report_step_of_recovery(ctx);
             }
             HostEvent::Abandons(port) => {
                 machine.may_have_stopped =
                     self.has_disk_error || self.config.restart_after.is_some();
-                ctx.observe(Observation::Stderr(format!(
-                    "atropos: the process that has listened on the port {port} has ended"
-                )));
+                let text = format!("the process that has listened on the port {port} has ended");
+                log(text, ctx);
             }
             HostEvent::Note(text) => ctx.observe(Observation::Reported(text)),
+            HostEvent::SdkLine(index, line) => {
+                let now = ctx.inspect_machine().simulated_time;
+                for text in self.deployment.read_assertions(&line, now, self.id.into()) {
+                    let text = self.attribute(index, format!("atropos: {text}"));
+                    ctx.observe(Observation::Assertion(text));
+                }
+            }
             HostEvent::Damage(text) => ctx.observe(Observation::Damage(text)),
             HostEvent::Disk(event) => self.handle_disk_event(event, machine, ctx),
+        }
+    }
+
+    fn send(&mut self, segment: Segment, machine: &Machine, ctx: &mut Context<Self>) {
+        let receiver = self.deployment.route(self.id.into(), &segment);
+        if let Some(node) = receiver.and_then(Address::as_node) {
+            return ctx.send(node, segment);
+        }
+
+        let is_blocked = |host| self.blocks_clients(host);
+        if let Some(client) = receiver.and_then(Address::as_client)
+            && !machine.host.as_ref().is_some_and(is_blocked)
+        {
+            let is_answer = segment.has_data();
+            ctx.reply(client, NO_REQUEST, segment);
+
+            if is_answer {
+                self.is_recovering = false;
+                ctx.report_moment(&ANSWERS, None);
+            }
+        }
+    }
+
+    fn blocks_clients(&self, host: &Host) -> bool {
+        host.read_steady_clock() < self.blocks_clients_until
+    }
+
+    fn is_task(&self, index: usize) -> bool {
+        index >= self.plan.processes.len()
+    }
+
+    fn report_change_of_files(&self, moment: &'static Moment, ctx: &mut Context<Self>) {
+        ctx.report_moment(moment, None);
+        self.report_step_of_recovery(ctx);
+    }
+
+    fn report_step_of_recovery(&self, ctx: &mut Context<Self>) {
+        if self.is_recovering {
+            ctx.report_moment(&RECOVERS, None);
         }
     }
 
@@ -396,8 +541,10 @@ impl ServerNode {
             DiskEvent::Sync(path) => {
                 ctx.write(Record::Sync(path));
                 self.records.push_back(true);
-                ctx.report_moment(&SYNCS, None);
+                self.report_change_of_files(&SYNCS, ctx);
             }
+            DiskEvent::Created => self.report_change_of_files(&CREATES, ctx),
+            DiskEvent::Renamed => self.report_change_of_files(&RENAMES, ctx),
             DiskEvent::NoSpace(path) => {
                 self.has_disk_error = true;
                 ctx.observe(Observation::Reported(format!("has no space for `{path}`")));
@@ -412,7 +559,7 @@ impl ServerNode {
                     "writes to `{path}` through a shared mapping, which atropos does not model: a \
                      crash loses nothing that the file got until its mapping ended"
                 );
-                ctx.observe(Observation::Stderr(format!("atropos: a process {text}")));
+                log(format!("a process {text}"), ctx);
 
                 let warning = &mut self.deployment.account.borrow_mut().mapped_file;
                 warning.get_or_insert(format!("n{} {text}", self.id.0));
@@ -434,16 +581,14 @@ impl ServerNode {
 
         if conduct.is_daemon || self.is_stopping {
             let name = &self.plan.processes[index].name;
-            return ctx.observe(Observation::Stderr(format!(
-                "atropos: `{name}` continues in the background"
-            )));
+            return log(format!("`{name}` continues in the background"), ctx);
         }
 
         if let Some(host) = &mut machine.host {
             host.kill(index);
         }
         let failure = GuestFailure::Ended("exited with the code 0".to_owned());
-        self.handle_end(index, failure, false, ctx);
+        self.handle_end(index, failure, false, machine, ctx);
     }
 
     /// Some correct servers answer SIGTERM with an error code, so this is only a warning.
@@ -461,6 +606,7 @@ impl ServerNode {
         index: usize,
         failure: GuestFailure,
         has_done_its_job: bool,
+        machine: &Machine,
         ctx: &mut Context<Self>,
     ) {
         let name = self.plan.processes[index].name.clone();
@@ -475,15 +621,18 @@ impl ServerNode {
             return fail(failure, ctx);
         };
         let after_disk_error = self.has_disk_error.then_some(RESTART_AFTER_DISK_ERROR);
+        let is_removed = self.deployment.removed.borrow().contains(&self.id);
+        let now = self.read_time(machine, ctx).steady;
         let mut account = self.deployment.account.borrow_mut();
 
         match self.config.restart_after.or(after_disk_error) {
             _ if self.is_stopping || has_done_its_job => {}
             Some(delay) => {
-                self.starts
-                    .insert(index, ctx.inspect_machine().steady_clock + delay);
+                self.starts.insert(index, now + delay);
+                self.is_recovering = true;
                 account.process_restarts += 1;
             }
+            None if is_removed => {}
             None if self.is_first_start && !account.was_ready() => {
                 let reason = format!(
                     "{how} before the cluster was ready: check its command and its files, or set \
@@ -494,26 +643,35 @@ impl ServerNode {
             None => return fail(failure, ctx),
         }
 
-        ctx.observe(Observation::Stderr(format!("atropos: `{name}` {how}")));
+        log(format!("`{name}` {how}"), ctx);
     }
 
     /// The processes of a host share its log.
     fn attribute(&self, index: usize, text: String) -> String {
-        match &self.plan.processes[..] {
-            [_] => text,
-            processes => format!("[{}] {text}", processes[index].name),
+        let name = match self.plan.processes.get(index) {
+            Some(_) if self.plan.processes.len() == 1 => return text,
+            Some(process) => &process.name,
+            None => self.tasks.find_name(index).unwrap_or_default(),
+        };
+        format!("[{name}] {text}")
+    }
+
+    pub(super) fn read_time(&self, machine: &Machine, ctx: &Context<Self>) -> HostTime {
+        let node = ctx.inspect_machine();
+        let convert = |time| self.deployment.to_time_of_hosts(time);
+
+        HostTime {
+            steady: node.steady_clock + machine.steady_shift,
+            wall_ns: self.deployment.read_wall_clock(ctx.now()),
+            simulated: convert(node.simulated_time),
+            next_stop: node.next_stop.map(convert),
         }
     }
 }
 
-fn read_time(ctx: &Context<ServerNode>) -> HostTime {
-    let machine = ctx.inspect_machine();
-    HostTime {
-        steady: machine.steady_clock,
-        wall_ns: START_OF_RUN_NS.saturating_add(ctx.now().as_ns()),
-        simulated: machine.simulated_time,
-        next_stop: machine.next_stop,
-    }
+/// Adds a line of atropos itself to the log of the host.
+pub(super) fn log(text: impl fmt::Display, ctx: &mut Context<ServerNode>) {
+    ctx.observe(Observation::Stderr(format!("atropos: {text}")));
 }
 
 pub(super) fn draw_first_uptime(draws: &mut impl Draw) -> SimDuration {

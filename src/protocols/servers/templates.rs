@@ -1,5 +1,6 @@
 //! Fills the name and the address of a host into its commands and files.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use minijinja::syntax::SyntaxConfig;
@@ -9,63 +10,136 @@ use crate::base::NodeId;
 use crate::base::keys::{KeyProblem, quote_input};
 use crate::guest::{CommandLine, ServerConfig, find_ip_address, name_in_program_folder};
 
-const VARIABLES: [&str; 5] = ["name", "address", "id", "hosts", "bin"];
+/// Only the `commands` have the last one.
+pub(super) const VARIABLES: [&str; 6] = ["name", "address", "id", "hosts", "bin", "peer"];
 /// Ends a template with an absurd loop.
 const MAX_STEPS: u64 = 1_000_000;
 /// No shell reads a command, so these words would reach the program as arguments.
 const OPERATORS: [&str; 8] = ["|", "||", "&", "&&", ";", ">", ">>", "2>&1"];
 
 /// What one host runs.
+#[derive(Default)]
 pub(super) struct HostPlan {
     pub(super) processes: Vec<ProcessPlan>,
+    pub(super) prepare: Vec<ProcessPlan>,
+    /// Empty except on the first host.
+    pub(super) form: Vec<ProcessPlan>,
     /// Each path with its content.
     pub(super) files: Vec<(&'static str, String)>,
 }
 
+#[derive(Clone, Debug)]
 pub(super) struct ProcessPlan {
-    /// Unique on its host.
+    /// Unique within its key.
     pub(super) name: String,
+    /// The position in its key, counted from 1.
+    pub(super) position: u32,
     pub(super) command: CommandLine,
+}
+
+/// Renders the templates for one host.
+pub(super) struct Templates<'a> {
+    config: &'a ServerConfig,
+    values: Value,
 }
 
 impl HostPlan {
     pub(super) fn new(config: &ServerConfig, node: NodeId, nodes: u32) -> Result<Self, KeyProblem> {
-        let hosts: Vec<Value> = (0..nodes).map(NodeId).map(describe_host).collect();
-        let bin = config.bin.as_ref().map(name_in_program_folder);
-        let values = context! { hosts, bin => bin.map_or(Value::UNDEFINED, Value::from), ..describe_host(node) };
+        let templates = Templates::new(config, node, nodes);
+        let form = if node.0 == 0 { &config.form[..] } else { &[] };
 
+        Ok(HostPlan {
+            files: templates.render_files()?,
+            processes: templates.render_commands("processes", &config.processes)?,
+            prepare: templates.render_commands("prepare", &config.prepare)?,
+            form: templates.render_commands("form", form)?,
+        })
+    }
+}
+
+impl<'a> Templates<'a> {
+    pub(super) fn new(config: &'a ServerConfig, node: NodeId, nodes: u32) -> Self {
+        let hosts = (0..nodes).map(|node| describe_host(NodeId(node)));
+        let mut values = BTreeMap::from([
+            ("name", Value::from(node.to_string())),
+            ("address", find_ip_address(node.into()).to_string().into()),
+            ("id", node.0.into()),
+            ("hosts", Vec::from_iter(hosts).into()),
+        ]);
+
+        values.extend((config.bin.iter()).map(|bin| ("bin", name_in_program_folder(bin).into())));
+        for (name, text) in &config.variables.0 {
+            values.insert(name, text.as_str().into());
+        }
+
+        Templates {
+            config,
+            values: values.into(),
+        }
+    }
+
+    /// `name` is one of `commands`. Returns `None` if a condition leaves it out.
+    pub(super) fn render_command_of_operator(
+        &self,
+        name: &str,
+        peer: NodeId,
+    ) -> Result<Option<CommandLine>, KeyProblem> {
+        let template = self.config.commands.find(name).unwrap_or_default();
+        let values = context! { peer => describe_host(peer), ..self.values.clone() };
+
+        let command = self.render_command(template, &values);
+        command.map_err(|why| KeyProblem::new("commands", format!("in `{name}`: {why}")))
+    }
+
+    fn render_files(&self) -> Result<Vec<(&'static str, String)>, KeyProblem> {
         let mut files = Vec::new();
-        for (path, template) in &config.files.0 {
-            let text = check_path(path, config).and_then(|()| render(template, &values));
+
+        for (path, template) in &self.config.files.0 {
+            let text = check_path(path, self.config)
+                .and_then(|()| render(template, &self.values, self.config));
             let explain =
                 |why| KeyProblem::new("files", format!("in {}: {why}", quote_input(path)));
             files.push((*path, text.map_err(explain)?));
         }
+        Ok(files)
+    }
 
-        let mut processes: Vec<ProcessPlan> = Vec::new();
-        for (number, template) in (1..).zip(&config.processes) {
-            let command = render(template, &values).and_then(|line| split_command(&line, config));
-            let explain =
-                |why| KeyProblem::new("processes", format!("in the command {number}: {why}"));
+    fn render_commands(
+        &self,
+        key: &'static str,
+        templates: &[String],
+    ) -> Result<Vec<ProcessPlan>, KeyProblem> {
+        let mut plans: Vec<ProcessPlan> = Vec::new();
+
+        for (position, template) in (1..).zip(templates) {
+            let command = self.render_command(template, &self.values);
+            let explain = |why| KeyProblem::new(key, format!("in the command {position}: {why}"));
 
             // A condition can leave a command out on some hosts.
             let Some(command) = command.map_err(explain)? else {
                 continue;
             };
 
-            let mut name = command
-                .program
-                .rsplit('/')
-                .next()
-                .unwrap_or_default()
-                .to_owned();
-            if processes.iter().any(|other| other.name == name) {
-                name += &format!(" {number}");
+            let program = command.program.rsplit('/').next();
+            let mut name = program.unwrap_or_default().to_owned();
+            if plans.iter().any(|other| other.name == name) {
+                name += &format!(" {position}");
             }
-            processes.push(ProcessPlan { name, command });
+            plans.push(ProcessPlan {
+                name,
+                position,
+                command,
+            });
         }
+        Ok(plans)
+    }
 
-        Ok(HostPlan { processes, files })
+    fn render_command(
+        &self,
+        template: &str,
+        values: &Value,
+    ) -> Result<Option<CommandLine>, String> {
+        split_command(&render(template, values, self.config)?, self.config)
     }
 }
 
@@ -96,7 +170,7 @@ fn check_path(path: &str, config: &ServerConfig) -> Result<(), String> {
 }
 
 /// The syntax is that of Ansible's templates.
-fn render(source: &str, values: &Value) -> Result<String, String> {
+fn render(source: &str, values: &Value, config: &ServerConfig) -> Result<String, String> {
     let explain = |error: minijinja::Error| {
         let detail = error
             .detail()
@@ -132,11 +206,13 @@ fn render(source: &str, values: &Value) -> Result<String, String> {
             }
             None => explain(error),
             Some(name) if name == "bin" => "`{{ bin }}` needs the key `bin`".to_owned(),
-            Some(name) => format!(
-                "{} is no variable; expected one of `{}`",
-                quote_input(&name),
-                VARIABLES.join("`, `")
-            ),
+            Some(name) if name == "peer" => "only the `commands` have `peer`".to_owned(),
+            Some(name) => {
+                let mut known = VARIABLES[..VARIABLES.len() - 1].to_vec();
+                known.extend(config.variables.0.iter().map(|(own, _)| *own));
+                let (name, known) = (quote_input(&name), known.join("`, `"));
+                format!("{name} is no variable; expected one of `{known}`")
+            }
         }
     })
 }

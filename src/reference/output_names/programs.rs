@@ -42,6 +42,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["malformed_responses"];
             /// with [servers](../../tutorials/server.md): the restarts of processes that have failed
             ["process_restarts"];
+            /// with servers: the time that the cluster has taken to become ready before the run
+            ["ready_after_ms"];
         },
     },
     OutputTable {
@@ -52,10 +54,11 @@ pub(super) const TABLES: &[OutputTable] = &[
         rows: rows! {
             /// responses with the right payload
             ["echoed"] as "{} | echo";
-            /// ids, elements, deltas or messages with a successful response
-            ["acknowledged"] as "{} | all but echo";
-            /// ids that occur several times; elements that occur several times in one read
-            ["duplicated"] as "{} | unique-ids, sets";
+            /// ids, elements, deltas, messages or puts with a successful response
+            ["acknowledged"] as "{} | all but echo and test";
+            /// ids that occur several times; elements that occur several times in one read;
+            /// repeated deliveries
+            ["duplicated"] as "{} | unique-ids, sets, total-queue";
             /// elements that clients tried to add
             ["attempted"] as "{} | sets";
             /// the attempted elements, by their [outcome](#sets)
@@ -65,13 +68,19 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// the minimum, the quantiles 0.5, 0.95 and 0.99, and the maximum; needs times
             ["stable_latency_ms"] as "{} | sets";
             /// lost elements that were acknowledged; acknowledged messages that no poll returned
-            ["lost_acknowledged"] as "{} | sets, kafka";
+            ["lost_acknowledged"] as "{} | sets, kafka, total-queue";
             /// adds that a final read may have or not
             ["unknown"] as "{} | counters";
             /// successful final reads
             ["final_reads"] as "{} | counters";
             /// logs, and different messages that polls returned
             ["keys", "polled"] as "{}, {} | kafka";
+            /// dequeues with an unknown outcome
+            ["unknown_dequeues"] as "{} | total-queue";
+            /// changes that the watches delivered
+            ["events"] as "{} | watch";
+            /// runs of the test program that ended, and those with another exit code than 0
+            ["finished", "failed"] as "{}, {} | test";
         },
     },
 ];

@@ -1,51 +1,31 @@
 #!/usr/bin/python3
-"""Reads one request of the workload `lin-kv` from each line of stdin, and prints its response."""
+"""The calls of the driver for the workload `lin-kv`. atropos_client.py lists the other workloads."""
 
-import json
-import sys
-import time
 from typing import Any
 
 import redis
+from atropos_client import serve
 
 CAS = """if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
 redis.call('SET', KEYS[1], ARGV[2])
 return 1"""
 
 
-def say(**message: Any) -> None:
-    print(json.dumps(message), flush=True)
+class Client:
+    def __init__(self, host: str) -> None:
+        # The driver must not repeat a request, and must give up before `clients.timeout`.
+        self.server: Any = redis.Redis(host, socket_timeout=1, retry=None)
+        self.server.ping()
+
+    def read(self, key: int) -> int | None:
+        value = self.server.get(key)
+        return None if value is None else int(value)
+
+    def write(self, key: int, value: int) -> None:
+        self.server.set(key, value)
+
+    def cas(self, key: int, old: int, new: int) -> bool:
+        return bool(self.server.eval(CAS, 1, key, old, new))
 
 
-def execute(request: dict[str, Any]) -> None:
-    key = request["key"]
-
-    if request["type"] == "read":
-        value = server.get(key)
-        say(type="read_ok", value=value and int(value))
-    elif request["type"] == "write":
-        server.set(key, request["value"])
-        say(type="write_ok")
-    elif server.eval(CAS, 1, key, request["from"], request["to"]):
-        say(type="cas_ok")
-    else:
-        say(type="error", code=22, text="the key has another value")
-
-
-# `init` names the hosts. Answer it when the cluster is ready.
-init = json.loads(input())
-server: Any = redis.Redis(init["host"], socket_timeout=1)
-while True:
-    try:
-        server.ping()
-        break
-    except redis.RedisError:
-        time.sleep(0.1)
-say(type="init_ok")
-
-# The driver must not repeat a request. The code 13 says that the outcome is unknown.
-for line in sys.stdin:
-    try:
-        execute(json.loads(line))
-    except redis.RedisError as error:
-        say(type="error", code=13, text=str(error))
+serve(Client)

@@ -5,15 +5,18 @@
 //! * `layouts` has the draws that change the nodes, which the reader decodes in advance.
 //! * `selection` draws the settings of one seed.
 //! * `seed` adds the faults that these settings tolerate.
+//! * `servers` fits these faults to the promises and the pace of real servers.
 
 mod declared;
 mod derived;
 mod layouts;
 mod seed;
 mod selection;
+mod servers;
 
 pub(crate) use declared::{DrawProblem, read_declared_draw};
 pub(super) use layouts::list_drawn_layouts;
+pub(super) use servers::keep_to_contract;
 
 use super::checks::CHECK;
 use super::{CheckSettings, ProtocolSpec, Scenario};
@@ -149,11 +152,6 @@ impl Draws {
 /// Lists the draws of all keys, and the reasons against a draw. The registry reports the invalid
 /// declarations, which the list omits.
 pub(crate) fn list_draws(protocol: &ProtocolSpec) -> Vec<KeyDraw> {
-    // The keys of a program describe the program, and are no choices of it.
-    if protocol.runs_program() {
-        return Vec::new();
-    }
-
     let read = |table, keys: &[Key], declared: &[Variation]| -> Vec<KeyDraw> {
         let read = |one| read_declared_draw(one, keys, protocol)?.ok();
         let draws = declared.iter().filter_map(read);
@@ -162,6 +160,12 @@ pub(crate) fn list_draws(protocol: &ProtocolSpec) -> Vec<KeyDraw> {
 
     let keys = protocol.section.keys;
     let mut all = read(Table::Protocol, keys, protocol.varies);
+
+    // The other keys of a program describe the program, and are no choices of it.
+    if protocol.runs_program() {
+        return all;
+    }
+
     if protocol.has_transactions() {
         all.extend(read(Table::Protocol, keys, TransactionConfig::DRAWS));
     }

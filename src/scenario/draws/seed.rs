@@ -78,6 +78,10 @@ impl Scenario {
         settings
             .clients
             .add_missing(&selection.list_drawn(Table::Clients));
+        if self.servers().is_some() {
+            self.fit_seed_to_servers(&mut settings, random);
+        }
+
         Some(DrawnSeed {
             swarm,
             settings,

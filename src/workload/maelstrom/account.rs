@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::base::{ClientId, NodeId, SimTime};
+use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct ClientAccount {
@@ -124,6 +124,10 @@ pub(crate) struct ServerAccount {
     /// The ends of the log files on each host that has any.
     pub(crate) log_files: Vec<(NodeId, String)>,
     pub(crate) dead_servers: Vec<DeadServer>,
+    /// The time that the cluster has taken to start before the run.
+    pub(crate) ready_after: Option<SimDuration>,
+    /// Names the command of `prepare` or `form` that a host has not finished.
+    pub(crate) open_steps: BTreeMap<NodeId, String>,
 }
 
 /// A host is up, but has refused clients until the end of the run, on a port that has served them before.

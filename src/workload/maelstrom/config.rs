@@ -6,7 +6,7 @@ use crate::check::HistoryModel;
 use crate::workload::{TransactionConfig, TransactionWorkload};
 
 choices! {
-    /// The requests of clients, with Maelstrom's names.
+    /// The requests of clients. Maelstrom has all but the last four.
     pub(crate) enum MaelstromWorkload {
         /// Nodes repeat a text.
         Echo = "echo",
@@ -28,6 +28,14 @@ choices! {
         TxnListAppend = "txn-list-append",
         /// Transactions on registers.
         TxnRwRegister = "txn-rw-register",
+        /// Transfers between accounts, whose sum stays 0.
+        Bank = "bank",
+        /// A queue that delivers each element at least once.
+        Queue = "total-queue",
+        /// The changes of a key, in the order of their revisions.
+        Watch = "watch",
+        /// Each operation runs the client program, which must exit with 0.
+        Test = "test",
     }
 }
 
@@ -60,7 +68,7 @@ settings! {
     /// The workload of a program, and what the run demands of it.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub(crate) struct MaelstromConfig {
-        /// Maelstrom's workload, which determines the requests of clients and their check.
+        /// The requests of clients, and their check. Maelstrom has all but the last four.
         pub(crate) workload: MaelstromWorkload = "lin-kv";
         /// With `broadcast`, the neighbours that each node is told. The network still connects all
         /// nodes.
@@ -115,7 +123,12 @@ impl MaelstromWorkload {
         matches!(self.model(), HistoryModel::Transactions(_))
     }
 
-    /// True if `clients.keys` and `writes_per_key` select the keys.
+    /// True if `max_steps` limits a transaction.
+    pub(crate) fn has_steps(self) -> bool {
+        self.has_transactions() && self != Self::Bank
+    }
+
+    /// True if `clients.keys` is the number of keys or accounts.
     pub(crate) fn has_key_pool(self) -> bool {
         self == Self::Kafka || self.has_transactions()
     }
@@ -162,6 +175,7 @@ impl MaelstromConfig {
             workload: TransactionWorkload::from_name(model.name())?,
             max_steps: self.max_steps,
             writes_per_key: self.writes_per_key,
+            initial_balance: 0,
             ..TransactionConfig::default()
         })
     }

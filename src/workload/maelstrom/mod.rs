@@ -2,10 +2,12 @@
 //! clients.
 
 mod account;
+mod assertions;
 mod config;
 
 pub(crate) use account::{
     ClientAccount, DeadServer, HeldOutput, MessageCounts, OmittedResponses, OperationClass,
     RequestCounts, ServerAccount,
 };
+pub(crate) use assertions::{AssertionAccount, FailedAssertion, Requirement};
 pub(crate) use config::{MaelstromConfig, MaelstromWorkload, NeighbourLayout};

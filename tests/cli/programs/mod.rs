@@ -3,16 +3,21 @@
 //! `node.py` is the program of most tests. Without its interpreter, a test says so and passes.
 #![cfg(unix)]
 
+mod assertions;
 mod commands;
 mod editions;
 mod erasures;
 mod failures;
+mod life_cycle;
 mod limits;
 mod linux;
 mod native;
 mod omissions;
 mod real_processes;
 mod send_buffers;
+mod server_commands;
+mod server_search;
+mod server_workloads;
 mod servers;
 mod shortcuts;
 mod verdicts;

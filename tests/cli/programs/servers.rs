@@ -13,13 +13,14 @@ use super::native::compile;
 use super::{find_check, parse_results};
 use crate::folder::Folder;
 
-static STORE: LazyLock<String> = LazyLock::new(|| compile("rustc --edition=2024", "store.rs"));
+pub(super) static STORE: LazyLock<String> =
+    LazyLock::new(|| compile("rustc --edition=2024", "store.rs"));
 static HOST: LazyLock<String> = LazyLock::new(|| compile("cc", "host.c"));
 static CALLS: LazyLock<String> = LazyLock::new(|| compile("cc", "calls.c"));
 
 const CRASH: &str = "[[faults]]\nkind = \"crash\"\ntarget = 0\nat = \"1s\"\nfor = \"100ms\"\n";
 
-fn write_scenario(executable: &str, top: &str, servers: &str, rest: &str) -> Folder {
+pub(super) fn write_scenario(executable: &str, top: &str, servers: &str, rest: &str) -> Folder {
     let folder = Folder::new("servers");
     symlink(executable, folder.0.join("program")).unwrap();
 
@@ -39,6 +40,28 @@ pub(super) fn create_stores(nodes: u32, arguments: &str, faults: &str) -> Folder
 
     let top = format!("nodes = {nodes}\nduration = \"6s\"");
     write_scenario(&STORE, &top, &servers, &(clients + faults))
+}
+
+/// A store of edition 2, whose run takes one second after readiness. `servers` has its commands.
+pub(super) fn create_ready_store(nodes: u32, servers: &str, rest: &str) -> Folder {
+    let top = format!("edition = 2\nnodes = {nodes}\nduration = '1s'");
+    let servers = format!("workload = 'g-set'\nrecovery = '500ms'\n{servers}");
+    let rest = format!("[clients]\ncount = {nodes}\nrate = 40\ntimeout = '1s'\n{rest}");
+    write_scenario(&STORE, &top, &servers, &rest)
+}
+
+/// Returns each line of a log with its time in seconds.
+pub(super) fn read_timed_log(folder: &Folder, path: &str) -> Vec<(f64, String)> {
+    let log = folder.read(&format!("results/test/{path}.log"));
+    let parse = |line: &str| (line[..11].trim().parse().unwrap(), line[13..].to_owned());
+    log.lines().map(parse).collect()
+}
+
+/// Returns the time of each line of a log that contains `text`.
+pub(super) fn find_times(folder: &Folder, path: &str, text: &str) -> Vec<f64> {
+    let lines = read_timed_log(folder, path).into_iter();
+    let matching = lines.filter(|(_, line)| line.contains(text));
+    matching.map(|(time, _)| time).collect()
 }
 
 /// Runs the commands on one host without clients, and returns its log.
@@ -90,7 +113,7 @@ fn list_verdicts(folder: &Folder) -> Vec<String> {
     kinds
 }
 
-fn describe_fault(kind: &str, keys: &str) -> String {
+pub(super) fn describe_fault(kind: &str, keys: &str) -> String {
     format!(
         "[[faults]]\nkind = \"{kind}\"\n{}\n",
         keys.replace("; ", "\n")

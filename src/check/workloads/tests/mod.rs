@@ -2,11 +2,13 @@
 
 mod counter;
 mod kafka;
+mod queue;
 mod set;
+mod watch;
 
-use super::{WorkloadModel, WorkloadReport, check_workload};
+use super::{WorkloadChecker, WorkloadModel, WorkloadReport, check_workload};
 use crate::base::{SimDuration, SimTime};
-use crate::check::Verdict;
+use crate::check::{SearchLimits, Verdict};
 use crate::history::{Event, Function, History, Kind, Value};
 
 /// Parses events `PROCESS TYPE F VALUE` between semicolons. Event i has the time i ms.
@@ -49,6 +51,18 @@ fn parse_event(process: &str, kind: &str, f: &str, value: &str) -> Event {
 
 fn check(model: WorkloadModel, text: &str) -> WorkloadReport {
     check_workload(&parse_history(text), model).unwrap()
+}
+
+/// Returns the kinds of violation, or else the verdict.
+fn judge(name: &str, text: &str) -> String {
+    let checker = WorkloadChecker::from_name(name).unwrap();
+    let report = checker.check_history(&parse_history(text), None, SearchLimits::NONE);
+
+    match report {
+        Ok(report) if report.violations.is_empty() => report.verdict.to_string(),
+        Ok(report) => Vec::from_iter(report.violations.iter().map(|one| one.kind)).join(" "),
+        Err(_) => "error".to_owned(),
+    }
 }
 
 fn find_error(model: WorkloadModel, text: &str) -> String {

@@ -1,0 +1,164 @@
+//! Writes a failure of real servers as one folder, for people who know the server and not atropos.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use super::Result;
+use super::scenario_file::ReferencedFiles;
+use super::shrink::copy_referenced_files;
+use crate::base::keys::ProgramFile;
+use crate::guest::NodeLog;
+use crate::report::{FileBatch, remove_old_files};
+use crate::run::Outcome;
+use crate::scenario::Scenario;
+use crate::scenario::toml_strings::replace_strings;
+
+pub(super) const FOLDER: &str = "finding";
+/// A script imports its neighbours with the same ending, unless the folder is a whole project.
+const MAX_NEIGHBOURS: usize = 16;
+const MAX_VERSION_LINES: usize = 6;
+
+pub(super) struct Finding<'a> {
+    pub(super) scenario: &'a Scenario,
+    /// The file of `scenario`.
+    pub(super) text: &'a str,
+    pub(super) files: &'a ReferencedFiles,
+    pub(super) run: &'a Outcome,
+    pub(super) explanation: &'a [String],
+}
+
+impl Finding<'_> {
+    pub(super) fn save(&self, folder: &Path) -> Result<()> {
+        let mut batch = FileBatch::new(folder)?;
+        let programs = self.copy_programs(&mut batch)?;
+
+        let text = replace_strings(self.text, &mut |string| {
+            let is_program = ProgramFile::KEYS.contains(&string.key.as_str());
+            let file = Path::new(&string.value)
+                .file_name()
+                .filter(|_| is_program)?;
+            Some(file.to_string_lossy().into_owned())
+        });
+        let text = copy_referenced_files(&text, self.scenario, self.files, &mut batch)?;
+        batch.write("scenario.toml", |out| out.write_all(text.as_bytes()))?;
+        batch.write("README.md", |out| out.write_all(self.describe().as_bytes()))?;
+
+        let mut logs = BTreeSet::new();
+        for (name, log) in self.run.program.iter().flat_map(|one| one.list_log_files()) {
+            batch.write(&name, |out| out.write_all(log.as_bytes()))?;
+            logs.insert(name);
+        }
+        batch.save_files()?;
+
+        // An earlier search may have ended with more clients.
+        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+        let mut old = Vec::from_iter(entries.filter_map(|one| one.file_name().into_string().ok()));
+        old.retain(|name| name.ends_with(".log") && !logs.contains(name));
+        remove_old_files(folder, &old, &[])?;
+
+        for (name, source) in programs {
+            // Without its mode, a script still runs, and an executable gets a clear error.
+            let mode = fs::metadata(source).map(|file| file.permissions());
+            let _ = mode.and_then(|mode| fs::set_permissions(folder.join(name), mode));
+        }
+        Ok(())
+    }
+
+    /// Returns the name of each copy with its source.
+    fn copy_programs(&self, batch: &mut FileBatch) -> Result<BTreeMap<String, PathBuf>> {
+        let mut sources = BTreeMap::new();
+        for file in self.scenario.list_program_files() {
+            let path = PathBuf::from(file.path);
+
+            for source in list_neighbours(&path).into_iter().chain([path]) {
+                let name = source.file_name().unwrap_or_default();
+                sources.insert(name.to_string_lossy().into_owned(), source);
+            }
+        }
+
+        for (name, source) in &sources {
+            batch.write(name, |out| out.write_all(&fs::read(source)?))?;
+        }
+        Ok(sources)
+    }
+
+    fn describe(&self) -> String {
+        let Finding { run, scenario, .. } = self;
+        let violation = run.violation().map(|check| {
+            format!(
+                "{}: {}",
+                check.name,
+                check.detail.as_deref().unwrap_or_default()
+            )
+        });
+
+        let mut versions = vec![format!("atropos {}", env!("CARGO_PKG_VERSION"))];
+        versions.extend(self.list_lines_with_versions());
+
+        format!(
+            "# A failure of {name}\n\n\
+             atropos has run the servers unchanged, with a simulated network, disks and clocks.\n\n\
+             {violation}\n\
+             ## What happened\n\n\
+             {explanation}\n\
+             `n0.log` has the output of the first server, and `c0.log` that of the first client. \
+             Each line begins with its time in seconds.\n\n\
+             ## Repeat it\n\n\
+             `scenario.toml` has the commands, the files and the faults. Install its servers and the \
+             driver of its client, and run this in this folder:\n\n\
+             ```sh\natropos run scenario.toml\n```\n\n\
+             The same executables give the same run. With others, try more seeds: \
+             `atropos sweep scenario.toml --seeds 0..100`.\n\n\
+             ## Versions\n\n\
+             The servers have logged all lines but the first.\n\n\
+             {versions}",
+            name = scenario.name,
+            violation = quote_as_block(violation.iter().flat_map(|text| text.lines())),
+            explanation = quote_as_block(self.explanation.iter().map(String::as_str)),
+            versions = quote_as_block(versions.iter().map(String::as_str)),
+        )
+    }
+
+    /// Servers name their version when they start, in no common form.
+    fn list_lines_with_versions(&self) -> Vec<String> {
+        let has_version = |line: &&str| {
+            let lower = line.to_lowercase();
+            let is_number = |word: &str| word.contains('.') && !word.contains(':');
+            let mut words = line.split(|c: char| !c.is_ascii_digit() && c != '.' && c != ':');
+
+            (lower.contains("version") || lower.contains("starting")) && words.any(is_number)
+        };
+
+        let logs = self.run.program.iter().filter_map(|one| one.logs.first());
+        let lines = logs.flat_map(NodeLog::list_lines).filter(has_version);
+        lines.take(MAX_VERSION_LINES).map(str::to_owned).collect()
+    }
+}
+
+fn list_neighbours(script: &Path) -> Vec<PathBuf> {
+    let folder = script.parent().filter(|one| !one.as_os_str().is_empty());
+    let entries = fs::read_dir(folder.unwrap_or(Path::new(".")));
+
+    let paths = entries
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|one| one.path());
+    let is_alike = |path: &PathBuf| {
+        script.extension().is_some() && path.extension() == script.extension() && path.is_file()
+    };
+
+    let all = Vec::from_iter(paths.filter(is_alike));
+    if all.len() > MAX_NEIGHBOURS {
+        Vec::new()
+    } else {
+        all
+    }
+}
+
+/// Indented lines are a block of code, whatever characters they have.
+fn quote_as_block<'a>(lines: impl Iterator<Item = &'a str>) -> String {
+    lines.map(|line| format!("    {line}\n")).collect()
+}

@@ -1,0 +1,170 @@
+//! The phases of a cluster: the preparation of its disks, its startup, and the run.
+//!
+//! Each phase is a simulation of its own, and the hosts with their processes pass from the startup
+//! to the run. All times of the scenario and of its results thus count from readiness. If an earlier
+//! phase fails, it is repeated as the run, so that it has logs, a trace and an explanation.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::prepared_disks::find_or_prepare;
+use crate::base::keys::Settings;
+use crate::base::{Digest, Seed, SimTime};
+use crate::guest::{DiskImage, ServerConfig};
+use crate::protocols::program::client::{ClientPool, MaelstromClient};
+use crate::protocols::program::cluster::Cluster;
+use crate::protocols::program::monitor::{ProgramMonitor, ProgramRecords};
+use crate::protocols::program::protocol::create_client_pool;
+use crate::protocols::servers::client::ServerClient;
+use crate::protocols::servers::commands::Command;
+use crate::protocols::servers::deployment::{Conditions, Deployment, Phase};
+use crate::protocols::servers::node::{NodeConfig, ServerNode};
+use crate::run::{Outcome, ProgramReport, Simulation, Watcher};
+use crate::scenario::Scenario;
+use crate::workload::MaelstromConfig;
+
+/// All seeds share the prepared disks.
+const SEED_OF_PREPARATION: Seed = Seed(0);
+
+pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    let config = ServerConfig::from_settings(&scenario.protocol_settings);
+
+    let preparation = || scenario.isolate_hosts(config.ready_timeout);
+    let prepare = || prepare_disks(&preparation(), watcher);
+    let Some(images) = find_or_prepare(scenario, prepare) else {
+        let scenario = preparation();
+        let phases = Phases::new(&scenario, Phase::Preparation, Arc::default());
+        let outcome = phases.show(&scenario, SEED_OF_PREPARATION, watcher);
+        return Outcome { seed, ..outcome };
+    };
+
+    let awaits_clients = config.await_ready && scenario.clients.clients > 0;
+    if !awaits_clients && config.form.is_empty() {
+        return Phases::new(scenario, Phase::Run, images).show(scenario, seed, watcher);
+    }
+
+    let startup = scenario.without_faults(config.ready_timeout);
+    let phases = Phases::new(scenario, Phase::Startup, Arc::clone(&images));
+    let Some(outcome) = phases.complete(&startup, seed, watcher) else {
+        drop(phases);
+        return Phases::new(scenario, Phase::Startup, images).show(&startup, seed, watcher);
+    };
+
+    phases.deployment.begin_run(outcome.ended);
+    phases.show(scenario, seed, watcher)
+}
+
+fn prepare_disks(scenario: &Scenario, watcher: &mut dyn Watcher) -> Option<Vec<DiskImage>> {
+    let phases = Phases::new(scenario, Phase::Preparation, Arc::default());
+    phases.complete(scenario, SEED_OF_PREPARATION, watcher)?;
+
+    let machines = phases.deployment.machines.iter();
+    machines
+        .map(|machine| machine.borrow().host.as_ref()?.take_image().ok())
+        .collect()
+}
+
+/// What the phases of one run share.
+struct Phases {
+    deployment: Rc<Deployment>,
+    cluster: Rc<Cluster>,
+    pool: Rc<RefCell<ClientPool>>,
+}
+
+impl Phases {
+    fn new(scenario: &Scenario, first: Phase, images: Arc<[DiskImage]>) -> Self {
+        let workload = MaelstromConfig::read(&scenario.protocol_settings);
+        let cluster = Cluster::new(workload, scenario.nodes, scenario.clients.clients);
+
+        let healing = scenario.liveness.healing;
+        let conditions = Conditions {
+            counts: [scenario.nodes, scenario.clients.clients],
+            torn: scenario.disk.torn,
+            memory_bytes: scenario.limits.memory_bytes,
+            end_of_faults: healing.map_or(SimTime::MAX, |healing| healing.at),
+        };
+
+        Phases {
+            deployment: Rc::new(Deployment::new(conditions, first, images)),
+            cluster: Rc::new(cluster),
+            pool: create_client_pool(scenario, workload),
+        }
+    }
+
+    /// Simulates a phase before the run. Returns `None` unless it reaches its goal without a failure.
+    fn complete(
+        &self,
+        scenario: &Scenario,
+        seed: Seed,
+        outer: &mut dyn Watcher,
+    ) -> Option<Outcome> {
+        let simulation = self.create_simulation(scenario).without_extra_time();
+        let outcome = simulation.run(scenario, seed, &mut HiddenPhase(outer));
+
+        let has_failed = outcome.violation().is_some() || self.deployment.records.borrow().is_cut();
+        (self.deployment.is_phase_complete() && !has_failed).then_some(outcome)
+    }
+
+    /// Simulates the current phase as the run.
+    fn show(self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+        self.deployment.is_shown.set(true);
+
+        self.create_simulation(scenario)
+            .with_program_report(move || self.create_report())
+            .run(scenario, seed, watcher)
+    }
+
+    fn create_simulation(
+        &self,
+        scenario: &Scenario,
+    ) -> Simulation<ServerNode, ServerClient, ProgramMonitor> {
+        let read_config = |settings: &Settings| NodeConfig {
+            servers: Rc::new(ServerConfig::from_settings(settings)),
+            deployment: Rc::clone(&self.deployment),
+        };
+        let common = read_config(&scenario.protocol_settings);
+
+        let create_client = |_| {
+            let workload = MaelstromClient::new(Rc::clone(&self.cluster), Rc::clone(&self.pool));
+            let deployment = Rc::clone(&self.deployment);
+            ServerClient::new(Rc::clone(&common.servers), deployment, workload)
+        };
+        let clients = (0..scenario.clients.clients).map(create_client).collect();
+
+        let records = Rc::clone(&self.deployment.records);
+        Simulation::<ServerNode, _, _>::new(common)
+            .with_node_settings(scenario, read_config)
+            .with_admin_commands(Command::parse)
+            .with_clients(clients)
+            .with_monitor(ProgramMonitor::new(Rc::clone(&self.pool), records))
+    }
+
+    fn create_report(&self) -> ProgramReport {
+        let deployment = &self.deployment;
+        let clients = std::mem::take(&mut self.pool.borrow_mut().account);
+        let ProgramRecords {
+            logs,
+            client_logs,
+            refusal,
+            reached_limit,
+            assertions,
+            ..
+        } = deployment.records.take();
+
+        ProgramReport::new(clients, deployment.segments.get(), logs, refusal)
+            .with_servers(deployment.take_account(), client_logs)
+            .with_assertions(assertions)
+            .with_reached_limit(reached_limit)
+            .with_held_output(self.cluster.find_held_output())
+    }
+}
+
+/// Shows nothing of a phase, but lets the user interrupt it.
+struct HiddenPhase<'a>(&'a mut dyn Watcher);
+
+impl Watcher for HiddenPhase<'_> {
+    fn on_event(&mut self, _: Digest) -> bool {
+        self.0.on_hidden_event()
+    }
+}

@@ -1,0 +1,198 @@
+//! Adds real servers to the list of protocols.
+
+mod life_cycle;
+mod prepared_disks;
+
+use self::life_cycle::run_cluster;
+use super::templates::{HostPlan, Templates, VARIABLES};
+use super::{commands, moments};
+use crate::base::keys::{Key, KeyProblem, Section, SettingValue, Settings, quote_input};
+use crate::base::{NodeId, SimDuration};
+use crate::concat_slices;
+use crate::faults::ToleratedFaults;
+use crate::guest::{Program, Segment, ServerConfig, Tolerance, check_environment};
+use crate::history::suggest_valid_names;
+use crate::monitor::ASSERTIONS;
+use crate::protocols::program::monitor::PROGRAM;
+use crate::protocols::program::protocol::{declare_effects_of_workload, list_consistency_levels};
+use crate::run::{self, ProgramReport, Protocol};
+use crate::scenario::{Effects, ValidationContext};
+use crate::workload::MaelstromConfig;
+
+pub(in crate::protocols) const PROTOCOL: Protocol =
+    Protocol::new("servers", DESCRIPTION, run_cluster)
+        .with_section(SECTION)
+        // Only the documentation of a server says which faults it tolerates.
+        .with_tolerated_faults(ToleratedFaults::tolerated_by_default().names())
+        .with_message_kinds(Segment::KINDS, &[])
+        .with_admin_commands(commands::BUILT_IN)
+        .with_variations(ServerConfig::DRAWS)
+        .with_validation(validate)
+        .with_consistency(list_consistency_levels)
+        .with_checks(concat_slices![
+            &[PROGRAM, ASSERTIONS],
+            ProgramReport::CHECKS,
+            run::CHECKS
+        ]);
+
+const DESCRIPTION: &str = "Real servers such as Redis or ZooKeeper, unchanged, with a simulated network, \
+    files and time.";
+
+const SECTION: Section = Section {
+    name: "servers",
+    doc: "The processes and files of each host, the program of the clients, and their workload. \
+          A scenario with servers runs foreign code: run only scenarios that you trust.",
+    keys: concat_slices![
+        ServerConfig::KEYS,
+        MaelstromConfig::KEYS_OF_WORKLOAD,
+        &[Key::moments(moments::ALL)]
+    ],
+};
+
+const KEYS_OF_CLIENTS: [&str; 3] = ["client", "client_arguments", "client_interpreter"];
+/// The disk and the network of a host outlast its processes.
+const KEYS_OF_MACHINES: [&str; 3] = ["file_system", "disk_bytes", "segment_bytes"];
+const KEYS_OF_CLUSTER: [&str; 6] = [
+    "form",
+    "await_ready",
+    "ready_timeout",
+    "commands",
+    "removals",
+    "tolerates",
+];
+
+fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
+    let config = ServerConfig::from_settings(settings);
+    let mut problems = Vec::from_iter(check_environment(&config.environment).err());
+
+    if config.client.is_none() {
+        let message = "expected the path of a program, as in `client = \"client.py\"`";
+        problems.push(KeyProblem::new("client", message));
+    }
+
+    problems.extend(check_names(&config).err());
+
+    let max = Program::MAX_NODES;
+    match around.nodes {
+        Some(nodes) if nodes > max => {
+            let message = format!("each node has real processes: expected at most {max}");
+            problems.push(KeyProblem::new("nodes", message));
+        }
+        Some(nodes) => {
+            let mut configs = list_choices_of_variables(&config, settings).into_iter();
+            problems.extend(configs.find_map(|one| check_templates(&one, nodes).err()));
+        }
+        None => {}
+    }
+
+    // The recovery time of a server is unknown, so the limit of a preset does not apply.
+    problems.extend(around.check_recovery_time(SimDuration::from_ns(u64::MAX)));
+
+    problems.extend(around.declare_effects(|effects| declare_effects(&config, settings, effects)));
+    problems
+}
+
+fn check_names(config: &ServerConfig) -> Result<(), KeyProblem> {
+    let require_known = |key, names: &[String], known: &[&str]| {
+        let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) else {
+            return Ok(());
+        };
+        let advice = match known {
+            [] => "add it to `commands`".to_owned(),
+            _ => suggest_valid_names(known, name),
+        };
+        Err(KeyProblem::new(
+            key,
+            format!("{} is unknown: {advice}", quote_input(name)),
+        ))
+    };
+
+    let commands = Vec::from_iter(config.commands.0.iter().map(|(name, _)| *name));
+    require_known("removals", &config.removals, &commands)?;
+    require_known("tolerates", &config.tolerates, &Tolerance::NAMES)?;
+
+    let built_in = Vec::from_iter(commands::BUILT_IN.iter().map(|command| command.name));
+    for name in commands {
+        check_own_name("commands", name, '-', &built_in)?;
+    }
+    for (name, _) in &config.variables.0 {
+        check_own_name("variables", name, '_', &VARIABLES)?;
+    }
+    Ok(())
+}
+
+fn check_own_name(
+    key: &'static str,
+    name: &str,
+    separator: char,
+    reserved: &[&str],
+) -> Result<(), KeyProblem> {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == separator || c == '_';
+
+    let why = if reserved.contains(&name) {
+        "atropos already has this name".to_owned()
+    } else if !name.starts_with(|c: char| c.is_ascii_alphabetic()) || !name.chars().all(is_allowed)
+    {
+        format!("expected a word of letters, digits and `{separator}`")
+    } else {
+        return Ok(());
+    };
+    Err(KeyProblem::new(
+        key,
+        format!("{}: {why}", quote_input(name)),
+    ))
+}
+
+/// Returns `config`, and a copy for each further text of a variable.
+fn list_choices_of_variables(config: &ServerConfig, settings: &Settings) -> Vec<ServerConfig> {
+    let mut all = vec![config.clone()];
+    let table = settings.table("variables").unwrap_or_default();
+
+    for (index, (_, value)) in table.iter().enumerate() {
+        let SettingValue::Texts(texts) = value else {
+            continue;
+        };
+
+        for text in &texts[1..] {
+            let mut other = config.clone();
+            other.variables.0[index].1.clone_from(text);
+            all.push(other);
+        }
+    }
+    all
+}
+
+fn check_templates(config: &ServerConfig, nodes: u32) -> Result<(), KeyProblem> {
+    let mut has_process = false;
+
+    for node in (0..nodes).map(NodeId) {
+        has_process |= !HostPlan::new(config, node, nodes)?.processes.is_empty();
+
+        let templates = Templates::new(config, node, nodes);
+        for (name, _) in &config.commands.0 {
+            templates.render_command_of_operator(name, NodeId((node.0 + 1) % nodes))?;
+        }
+    }
+
+    if !has_process {
+        let message = "expected a command, as in `processes = [\"redis-server\"]`";
+        return Err(KeyProblem::new("processes", message));
+    }
+    Ok(())
+}
+
+fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Effects<'_>) {
+    declare_effects_of_workload(MaelstromConfig::read(settings).workload, effects);
+
+    let has_clients = effects.scenario().clients.clients > 0;
+    effects.require(has_clients, "there are no clients", ["await_ready"]);
+    effects.require(
+        config.await_ready || !config.form.is_empty() || !config.prepare.is_empty(),
+        "nothing precedes the run: set `await_ready`",
+        ["ready_timeout"],
+    );
+
+    let of_workload = MaelstromConfig::KEYS_OF_WORKLOAD.iter().map(|key| key.name);
+    let of_hosts = KEYS_OF_CLIENTS.into_iter().chain(KEYS_OF_MACHINES);
+    effects.apply_to_cluster(of_workload.chain(of_hosts).chain(KEYS_OF_CLUSTER));
+}

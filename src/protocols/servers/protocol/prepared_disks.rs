@@ -1,0 +1,68 @@
+//! Keeps the result of `servers.prepare` for all runs of this process.
+//!
+//! The result depends only on its key, so a run is the same whether or not it finds one.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::base::NodeId;
+use crate::guest::{DiskImage, ServerConfig};
+use crate::protocols::servers::templates::HostPlan;
+use crate::scenario::Scenario;
+
+/// A search can draw many `variables`. The disks that were used least recently then make room.
+const MAX_BYTES: u64 = 1 << 30;
+
+/// Returns one image for each node, or none without `prepare`. Returns `None` if `prepare` fails.
+pub(super) fn find_or_prepare(
+    scenario: &Scenario,
+    prepare: impl FnOnce() -> Option<Vec<DiskImage>>,
+) -> Option<Arc<[DiskImage]>> {
+    static KNOWN: Mutex<VecDeque<(String, Arc<[DiskImage]>)>> = Mutex::new(VecDeque::new());
+
+    let Some(key) = describe_inputs(scenario) else {
+        return Some(Arc::default());
+    };
+
+    // Other threads wait, because they usually need the same disks.
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let place = known.iter().position(|(other, _)| *other == key);
+    let images = match place.and_then(|place| known.remove(place)) {
+        Some((_, images)) => images,
+        None => prepare()?.into(),
+    };
+
+    let mut bytes = 0;
+    known.retain(|(_, images)| {
+        bytes += images.iter().map(DiskImage::count_bytes).sum::<u64>();
+        bytes <= MAX_BYTES
+    });
+    known.push_front((key, Arc::clone(&images)));
+    Some(images)
+}
+
+/// Returns all that the preparation depends on, or `None` if no host has anything to prepare.
+fn describe_inputs(scenario: &Scenario) -> Option<String> {
+    let mut text = String::new();
+    let mut has_steps = false;
+
+    for own in &scenario.node_settings {
+        text += &format!("{:?}", (&own.nodes, own.since));
+    }
+
+    for settings in scenario.list_protocol_settings() {
+        let config = ServerConfig::from_settings(&settings);
+        has_steps |= !config.prepare.is_empty();
+
+        let of_programs = (&config.bin, &config.client, &config.environment);
+        let of_disks = (config.file_system, config.disk_bytes, config.ready_timeout);
+        text += &format!("{of_programs:?}{of_disks:?}");
+
+        for node in (0..scenario.nodes).map(NodeId) {
+            let plan = HostPlan::new(&config, node, scenario.nodes).unwrap_or_default();
+            text += &format!("{:?}", (plan.prepare, plan.files));
+        }
+    }
+
+    has_steps.then_some(text)
+}

@@ -1,0 +1,221 @@
+//! Reads what only the scenarios of real servers have, and derives the scenarios of their phases.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use toml::de::DeValue;
+
+use super::decode::{DecodedTable, Decoder, Value};
+use super::private_part::DecodedSections;
+use super::{CheckSettings, Declarations, Liveness, NodeKind, ProtocolSpec, Scenario};
+use crate::base::keys::{AdminArguments, AdminCommand, SettingValue, Settings};
+use crate::base::{SimDuration, intern};
+use crate::faults::KINDS;
+use crate::workload::{MaelstromConfig, WorkloadConfig};
+
+const COMMANDS: &str = "commands";
+pub(super) const VARIABLES: &str = "variables";
+
+/// A preparation has their defaults, so that all seeds can share its result.
+const KEYS_OF_SEEDS: [&str; 3] = ["cpus", "segment_bytes", "preemption"];
+
+impl Decoder<'_> {
+    pub(super) fn has_servers(&self) -> bool {
+        let is_of_servers = |protocol: &ProtocolSpec| protocol.node_kind() == NodeKind::Servers;
+        self.protocol.is_some_and(is_of_servers)
+    }
+
+    /// Decodes `files`, `commands` or `variables`.
+    pub(super) fn decode_named_texts(&mut self, value: &Value<'_>) -> Option<Settings> {
+        let Some(table) = value.get_ref().as_table() else {
+            let example = match self.key {
+                COMMANDS => "compact = \"admin-tool compact\"",
+                VARIABLES => "sync = [\"always\", \"never\"]",
+                _ => "\"server.conf\" = \"port 7000\"",
+            };
+            return self.report_wrong_type(value, &format!("a table such as {{ {example} }}"));
+        };
+
+        let mut texts = Settings::default();
+        for (name, value) in table {
+            let value = match self.key {
+                COMMANDS => SettingValue::Text(self.decode_template(value, "a command in quotes")?),
+                VARIABLES => self.decode_variable(value)?,
+                _ => {
+                    let expected =
+                        "the content of a file in quotes; a path with a dot needs quotes too";
+                    SettingValue::Text(self.decode_template(value, expected)?)
+                }
+            };
+            texts.insert_setting(intern(name.get_ref()), value);
+        }
+        Some(texts)
+    }
+
+    /// An editor on Windows gives its line ends to these texts too, and they break scripts.
+    fn decode_template(&mut self, value: &Value<'_>, expected: &str) -> Option<String> {
+        let text = self.decode_text(value, expected)?;
+        let is_literal = !self.sources.read_span(&value.span()).contains("\\r");
+
+        Some(if is_literal {
+            text.replace("\r\n", "\n")
+        } else {
+            text.to_owned()
+        })
+    }
+
+    fn decode_variable(&mut self, value: &Value<'_>) -> Option<SettingValue> {
+        match value.get_ref() {
+            DeValue::Array(all) if !all.is_empty() => {
+                let texts = all.iter().map(|one| self.decode_word(one));
+                texts.collect::<Option<_>>().map(SettingValue::Texts)
+            }
+            _ => self.decode_word(value).map(SettingValue::Text),
+        }
+    }
+
+    /// A template gets a number as the file has it.
+    fn decode_word(&mut self, value: &Value<'_>) -> Option<String> {
+        match value.get_ref() {
+            DeValue::Integer(_) | DeValue::Float(_) | DeValue::Boolean(_) => {
+                Some(self.sources.read_span(&value.span()).to_owned())
+            }
+            _ => self.decode_template(value, "a text, a number, or a list of them"),
+        }
+    }
+
+    /// Adds the `commands` of the scenario to the admin commands of its protocol. The names count
+    /// even if the section has an error, so that the faults get no second one.
+    pub(super) fn declare_commands_of_servers(&mut self) {
+        let Some(protocol) = self.protocol.filter(|_| self.has_servers()) else {
+            return;
+        };
+        let section = self.root.get(protocol.section.name);
+        let find = |key| Some(section?.get_ref().get(key)?.get_ref());
+
+        let removals = find("removals").and_then(DeValue::as_array);
+        let is_removal = |name: &str| {
+            let mut names = removals.into_iter().flat_map(|all| all.iter());
+            names.any(|one| one.get_ref().as_str() == Some(name))
+        };
+
+        let mut commands = protocol.admin_commands.to_vec();
+        for name in find(COMMANDS)
+            .and_then(DeValue::as_table)
+            .into_iter()
+            .flat_map(|all| all.keys())
+        {
+            commands.push(AdminCommand {
+                name: intern(name.get_ref()),
+                doc: "",
+                nodes: AdminArguments::UpTo(&["PEER"]),
+                changes_members: is_removal(name.get_ref()),
+                needs: "",
+            });
+        }
+        self.protocol = Some(extend_protocol(protocol, commands));
+    }
+
+    /// Without `clients.until`, the workload takes the whole `duration`, and the recovery and the
+    /// final reads follow. A `duration` of the file limits only a run that has both keys.
+    pub(super) fn leave_room_for_final_reads(
+        &mut self,
+        own: Option<&DecodedTable>,
+        liveness: &DecodedTable,
+        (table, clients): (&mut DecodedTable, Option<&mut WorkloadConfig>),
+    ) {
+        let config = self
+            .read_maelstrom_config(own)
+            .filter(|_| self.has_servers());
+        let duration = self.top.settings.duration("duration");
+        let (Some(config), Some(clients), Some(duration)) = (config, clients, duration) else {
+            return;
+        };
+
+        let has_duration = self.top.settings.is_set_by_scenario("duration")
+            && !self.is_set_by_preset(&self.top, "duration");
+        if !config.workload.has_final_reads() || (has_duration && clients.until.is_some()) {
+            return;
+        }
+
+        let until = *clients.until.get_or_insert(duration);
+        let end_of_faults = liveness.settings.duration("after").unwrap_or_default();
+        let attempts = clients.timeout * (MaelstromConfig::FINAL_READ_ATTEMPTS + 1);
+        let end =
+            until.max(end_of_faults) + config.recovery + attempts.max(MaelstromConfig::FINAL_POLLS);
+
+        (table.settings).insert_setting("until", SettingValue::Duration(until));
+        (self.top.settings).insert_setting("duration", SettingValue::Duration(end.max(duration)));
+    }
+}
+
+/// A search needs static commands, and `shrink` reads the same ones thousands of times.
+fn extend_protocol(protocol: &ProtocolSpec, commands: Vec<AdminCommand>) -> &'static ProtocolSpec {
+    static KNOWN: Mutex<Vec<&'static ProtocolSpec>> = Mutex::new(Vec::new());
+
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_same =
+        |one: &&&ProtocolSpec| one.name == protocol.name && one.admin_commands == commands;
+    if let Some(found) = known.iter().find(is_same) {
+        return found;
+    }
+
+    let extended = Box::leak(Box::new(ProtocolSpec {
+        admin_commands: commands.leak(),
+        ..*protocol
+    }));
+    known.push(extended);
+    extended
+}
+
+impl Scenario {
+    /// Returns the same cluster and clients without any fault or check. `self` has no swarm testing.
+    pub(crate) fn without_faults(&self, duration: SimDuration) -> Scenario {
+        let mut calm = Scenario {
+            duration,
+            forks: Vec::new(),
+            pins: Arc::default(),
+            liveness: Liveness::default(),
+            records_states: false,
+            records_injections: false,
+            measures: Vec::new(),
+            ..self.clone()
+        };
+        calm.clear_faults();
+
+        let mut sections = DecodedSections::clone(&self.private().sections);
+        let tables = [&mut sections.network, &mut sections.disk];
+        for table in tables.into_iter().chain(&mut sections.links) {
+            for kind in KINDS.iter().filter(|kind| kind.probability.is_some()) {
+                table.remove_setting(kind.name);
+            }
+        }
+        calm.replace_sections(sections)
+            .expect("the clients stay valid");
+
+        let private = calm.private_mut();
+        private.declared = Declarations::default();
+        private.check = CheckSettings::from_settings(&Settings::default());
+        calm
+    }
+
+    /// Returns the hosts alone, without clients and without any setting that a seed can draw.
+    pub(crate) fn isolate_hosts(&self, duration: SimDuration) -> Scenario {
+        let mut alone = self.without_faults(duration);
+        alone.service_time = SimDuration::ZERO;
+        alone.network.topology = None;
+
+        let mut sections = DecodedSections::default();
+        (sections.clients).insert_setting("count", SettingValue::Count(0));
+        alone
+            .replace_sections(sections)
+            .expect("no clients are valid");
+
+        let of_nodes = alone.node_settings.iter_mut().map(|own| &mut own.changes);
+        for settings in of_nodes.chain([&mut alone.protocol_settings]) {
+            for key in KEYS_OF_SEEDS {
+                settings.remove_setting(key);
+            }
+        }
+        alone
+    }
+}

@@ -1,0 +1,49 @@
+//! What real servers and their clients have asserted about themselves.
+
+use std::collections::BTreeMap;
+
+use crate::base::{Address, SimTime, intern};
+
+#[derive(Clone, PartialEq, Eq, Default, Debug)]
+pub(crate) struct AssertionAccount {
+    /// False until a program has declared or evaluated one.
+    pub(crate) has_assertions: bool,
+    /// How often the programs have met each. A process of an SDK reports only the first time.
+    pub(crate) requirements: BTreeMap<Requirement, u64>,
+    /// The first one, which ends the run.
+    pub(crate) failure: Option<FailedAssertion>,
+    /// Describes the first line that is no assertion, and may hide a failure.
+    pub(crate) unreadable: Option<String>,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) struct FailedAssertion {
+    pub(crate) at: SimTime,
+    pub(crate) host: Address,
+    /// Identifies the assertion.
+    pub(crate) message: String,
+    pub(crate) text: String,
+}
+
+/// An assertion that at least one run of a sweep must meet. It is a counter of each run, so that
+/// tables and shards have it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Requirement(&'static str);
+
+impl Requirement {
+    const PREFIX: &str = "assertion:";
+
+    /// `kind` is a word such as `sometimes`.
+    pub(crate) fn new(kind: &str, message: &str) -> Self {
+        Requirement(intern(&format!("{}{kind}:{message}", Self::PREFIX)))
+    }
+
+    pub(crate) fn name_counter(self) -> &'static str {
+        self.0
+    }
+
+    /// Returns the kind and the message, if `counter` stands for a requirement.
+    pub(crate) fn of_counter(counter: &str) -> Option<(&str, &str)> {
+        counter.strip_prefix(Self::PREFIX)?.split_once(':')
+    }
+}

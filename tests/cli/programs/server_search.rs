@@ -1,0 +1,203 @@
+//! The preset `deep` searches real servers within their contract, and explains what it finds.
+#![cfg(native_runner)]
+
+use std::collections::BTreeSet;
+
+use atropos::prelude::*;
+use atropos::run::{create_scenario_for_seed, to_toml};
+use atropos::scenario::{Opened, Reader, Source};
+
+use super::parse_results;
+use super::servers::{STORE, create_ready_store, describe_fault, find_times, write_scenario};
+use crate::folder::Folder;
+
+const UNPROMISED: [&str; 8] = [
+    "replace",
+    "fail_sync",
+    "full_disk",
+    "bit_rot",
+    "torn",
+    "step_clock",
+    "drift_clock",
+    "stop_clock",
+];
+
+/// Returns the text of 300 seeds.
+fn draw_seeds(servers: &str) -> Vec<String> {
+    let text = format!(
+        "edition = 2\nprotocol = 'servers'\npreset = 'deep'\nnodes = 3\n\
+         [servers]\nprocesses = ['server']\nclient = 'client'\n{servers}"
+    );
+    let source = Source {
+        path: "test.toml",
+        name: "test".to_owned(),
+        text: text.as_bytes(),
+    };
+    let open = |name: &str, _: &str| {
+        let path = name.to_owned();
+        Ok(Opened { path, text: vec![] })
+    };
+
+    let specs = Registry::builtin().specs();
+    let scenario = Reader::new(&specs).opener(&open).read(source).unwrap();
+    let draw = |seed| to_toml(&create_scenario_for_seed(&scenario, Seed(seed)));
+    (0..300).map(draw).collect()
+}
+
+fn list_unpromised_faults(servers: &str) -> BTreeSet<&'static str> {
+    let all = draw_seeds(servers).concat();
+    let occurs = |kind: &&str| {
+        all.contains(&format!("kind = \"{kind}\"")) || all.contains(&format!("\n{kind} = "))
+    };
+    UNPROMISED.into_iter().filter(occurs).collect()
+}
+
+#[test]
+fn search_injects_only_the_faults_of_the_contract() {
+    assert_eq!(list_unpromised_faults(""), [].into());
+    assert_eq!(
+        list_unpromised_faults("tolerates = ['disk-errors', 'truncated-files']"),
+        ["fail_sync", "full_disk", "bit_rot"].into()
+    );
+    assert_eq!(
+        list_unpromised_faults("tolerates = ['lost-disks', 'torn-sectors', 'clock-faults']"),
+        ["replace", "torn", "step_clock", "drift_clock", "stop_clock"].into()
+    );
+}
+
+#[test]
+fn search_draws_commands_variables_moments_and_threads() {
+    let all = draw_seeds("commands.compact = 'true'\nvariables.sync = ['always', 5]").concat();
+
+    let moments = [
+        "leads", "syncs", "synced", "answers", "renames", "creates", "recovers",
+    ];
+    let commands = ["compact", "kill-process", "pause-process", "block-clients"];
+    let others = [
+        "sync = \"always\"",
+        "sync = \"5\"",
+        "cpus = 4",
+        "preemption = false",
+    ];
+
+    let moments = moments.map(|name| format!("moment = \"{name}\""));
+    let commands = commands.map(|name| format!("command = \"{name}"));
+    for text in [&moments[..], &commands, &others.map(str::to_owned)].concat() {
+        assert!(all.contains(&text), "no seed has `{text}`");
+    }
+}
+
+fn create_search() -> Folder {
+    let top = "edition = 2\nnodes = 1\npreset = 'deep'\nduration = '2s'";
+    let servers = "processes = ['{{ bin }} serve {{ mode }}']\nworkload = 'g-set'\n\
+                   variables.mode = ['sync', 'no-sync']\nrecovery = '1s'";
+    write_scenario(&STORE, top, servers, "[clients]\ncount = 1")
+}
+
+#[test]
+fn search_finds_the_setting_that_loses_writes() {
+    let folder = create_search();
+    folder
+        .atropos("sweep test.toml --seeds 0..30 --set servers.variables.mode=sync")
+        .with(0);
+    folder
+        .atropos("sweep test.toml --seeds 0..30 --out found")
+        .with(1);
+
+    let files = folder.files("found");
+    let failures = Vec::from_iter(files.iter().filter(|name| name.ends_with("scenario.toml")));
+    for file in &failures {
+        assert!(folder.read(file).contains("mode = \"no-sync\""), "{file}");
+    }
+    folder.atropos(&format!("run {}", failures[0])).with(1);
+}
+
+fn create_lost_write() -> Folder {
+    let processes = r#"processes = ["sh -c '[ -e set.log ] && echo recovering; echo version 1.2; exec {{ bin }} serve no-sync'"]
+        prepare = ["true"]"#;
+    let crash = describe_fault("crash", "target = 0; at = '6s'; for = '1ms'");
+    let folder = create_ready_store(1, processes, &crash);
+
+    let text = folder
+        .read("test.toml")
+        .replace("duration = '1s'", "duration = '6500ms'");
+    folder.write("test.toml", text.replace("rate = 40", "rate = 4"));
+    folder
+}
+
+#[test]
+fn explanation_names_the_missing_sync_and_the_unusual_lines() {
+    let text = create_lost_write()
+        .atropos("run test.toml")
+        .with(1)
+        .unwrapped();
+    assert!(
+        text.contains("lacked an `fsync` of the file; it never had one"),
+        "{text}"
+    );
+
+    let (_, lines) = text
+        .split_once("A run without faults logs no lines like these")
+        .unwrap();
+    assert!(
+        lines.contains("recovering") && !lines.contains("version 1.2"),
+        "{text}"
+    );
+}
+
+#[test]
+fn finding_repeats_its_failure_in_any_folder() {
+    let folder = create_lost_write();
+    let report = parse_results(&folder.atropos("shrink test.toml --effort 5 --json").with(0));
+
+    let other = Folder::new("finding");
+    let finding = folder.0.join("results/test/shrunk-0x0/finding");
+    std::fs::rename(finding, other.0.join("a")).unwrap();
+    drop(folder);
+
+    let run = parse_results(&other.atropos("run a/scenario.toml --json"));
+    assert_eq!(
+        (&run["verdict"], &run["digest"]),
+        (&"invalid".into(), &report["digest"])
+    );
+
+    let page = other.read("a/README.md");
+    for text in ["atropos run scenario.toml", "version 1.2", "fsync"] {
+        assert!(page.contains(text), "{page}");
+    }
+}
+
+#[test]
+fn damage_has_the_kind_of_the_contract() {
+    let size_and_sum = "echo has $(wc -c < a) $(cat a | cksum)";
+    let rot = [
+        describe_fault("bit_rot", "target = 0; at = '500ms'"),
+        describe_fault("kill", "target = 0; at = '600ms'; for = '1ms'"),
+    ];
+
+    for (kind, words, keeps_size) in [
+        ("flipped-bits", "has flipped", true),
+        ("truncated-files", "is truncated from", false),
+        ("misplaced-blocks", "has the content of the block", true),
+    ] {
+        let servers = format!(
+            "prepare = [\"sh -c 'seq 5000 > a'\"]\ntolerates = ['{kind}']\n\
+             processes = [\"sh -c '{size_and_sum}; sync'\"]"
+        );
+        let top = "nodes = 1\nduration = '1s'";
+        let rest = format!("[clients]\ncount = 0\n{}", rot.concat());
+        let folder = write_scenario(&STORE, top, &servers, &rest);
+        folder.atropos("run test.toml").with(3);
+
+        let log = folder.read("results/test/0x0/n0.log");
+        let states = Vec::from_iter(log.lines().filter_map(|line| line.split_once("  has ")));
+        let [before, after] = [0, 1].map(|start| states[start].1.split_once(' ').unwrap());
+
+        assert_eq!(find_times(&folder, "0x0/n0", words).len(), 1, "{log}");
+        assert_eq!(
+            (before.0 == after.0, before.1 == after.1),
+            (keeps_size, false),
+            "{log}"
+        );
+    }
+}
