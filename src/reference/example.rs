@@ -63,13 +63,13 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "program.availability" | "servers.availability" => "0.99",
         "program.environment" | "servers.environment" => "[\"RUST_LOG=debug\"]",
         "servers.processes" => "[\"redis-server --protected-mode no\"]",
-        "servers.files" => "{ \"redis.conf\" = \"bind {{ address }}\" }",
+        "servers.files" => "{ \"redis.conf\" = \"port {{ port | default(6379) }}\" }",
         "servers.prepare" => "[\"initdb db\"]",
         "servers.form" => "[\"admin-tool init\"]",
         "servers.commands" => "{ remove = \"admin-tool remove {{ peer.name }}\" }",
         "servers.removals" => "[\"remove\"]",
         "servers.tolerates" => "[\"disk-errors\"]",
-        "servers.variables" => "{ appendfsync = \"always\" }",
+        "servers.variables" => "{ port = 7000 }",
         "servers.bin" => "\"target/release/server\"",
         "servers.client" => "\"client.py\"",
         "contestant.name" => "\"today\"",
@@ -327,6 +327,7 @@ impl Reference {
                     "core" | "stop_at_recovery" => "after",
                     "nodes" | "since" => "set",
                     "removals" => "commands",
+                    "variables" => "files",
                     _ => "",
                 };
 

@@ -22,12 +22,7 @@ class Client:
         self.await_promise()
 
     def read(self) -> list[int]:
-        elements = sorted(map(int, self.server.smembers("set")))
-
-        # The promise for a later write covers all that the read has seen.
-        self.server.incr("reads")
-        self.await_promise()
-        return elements
+        return sorted(map(int, self.server.smembers("set")))
 
     def await_promise(self) -> None:
         if self.syncs_always:

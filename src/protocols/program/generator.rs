@@ -258,6 +258,7 @@ impl Generator {
 
         // Maelstrom's `g-counter` omits the negative half of the adds.
         let is_read = match self.config.workload {
+            workload if self.config.only_final_reads && workload.has_final_reads() => false,
             Workload::GCounter => draws.below(3) > 0,
             // Elements must wait in the queue, so that a fault can lose them.
             Workload::Queue => draws.below(3) == 0,

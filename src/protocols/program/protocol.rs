@@ -128,7 +128,10 @@ pub(in crate::protocols) fn declare_effects_of_workload(
         effects.require(is_met, &other_workload, keys.iter().copied());
     };
 
-    require(workload.has_final_reads(), &["recovery"]);
+    require(
+        workload.has_final_reads(),
+        &["recovery", "only_final_reads"],
+    );
     require(workload.has_steps(), &["max_steps"]);
     require(workload.has_key_pool(), &["clients.keys"]);
     require(

@@ -9,10 +9,26 @@ use crate::base::long_text::{escape_terminal_controls, shorten_message};
 use crate::base::{Address, SimTime};
 use crate::workload::{AssertionAccount, FailedAssertion, Requirement};
 
-/// The other keys of a line have events and hints, which decide nothing.
+const ASSERT: &str = "antithesis_assert";
+/// Other keys of the SDKs, such as `antithesis_setup`, differ in at least four letters.
+const MAX_TYPING_MISTAKES: usize = 2;
+
 #[derive(Deserialize)]
 struct Line {
     antithesis_assert: Option<Report>,
+    /// Events and hints, which decide nothing.
+    #[serde(flatten)]
+    others: Map<String, Value>,
+}
+
+impl Line {
+    fn into_report(self) -> Result<Option<Report>, String> {
+        let is_misspelt = |key: &String| strsim::osa_distance(key, ASSERT) <= MAX_TYPING_MISTAKES;
+        if self.others.keys().any(is_misspelt) {
+            return Err(format!("expected the key `{ASSERT}`"));
+        }
+        self.antithesis_assert.map(Report::check).transpose()
+    }
 }
 
 #[derive(Deserialize)]
@@ -53,12 +69,9 @@ pub(super) fn read_assertions(
 
     // The line break is a write of its own, so the objects of two threads can share a line.
     for parsed in Deserializer::from_str(line).into_iter::<Line>() {
-        let report = parsed.map_err(|error| error.to_string()).and_then(|line| {
-            let report = line.antithesis_assert;
-            report.map(Report::check).transpose()
-        });
+        let parsed = parsed.map_err(|error| error.to_string());
 
-        match report {
+        match parsed.and_then(Line::into_report) {
             Ok(None) => {}
             Ok(Some(report)) => sentences.extend(report.add_to(account, at, host)),
             Err(why) => {
@@ -188,6 +201,21 @@ mod tests {
     fn assertion_without_a_condition_is_unreadable() {
         let account = read(&[r#""assert_type": "always""#]);
         assert!(account.failure.is_none() && account.unreadable.is_some());
+    }
+
+    #[test]
+    fn misspelt_key_is_unreadable() {
+        for (key, is_misspelt) in [
+            ("antithesis_asert", true),
+            ("antithesis_setup", false),
+            ("antithesis_sdk", false),
+        ] {
+            let mut account = AssertionAccount::default();
+            let line = format!(r#"{{"{key}": {{}}}}"#);
+
+            read_assertions(&line, (SimTime::ZERO, NodeId(0).into()), &mut account);
+            assert_eq!(account.unreadable.is_some(), is_misspelt, "{key}");
+        }
     }
 
     #[test]

@@ -28,6 +28,8 @@ pub(super) struct Tasks {
 
 struct Task {
     name: String,
+    /// The first word of its command.
+    program: String,
     role: Role,
 }
 
@@ -112,11 +114,16 @@ impl ServerNode {
         machine: &Machine,
         ctx: &mut Context<Self>,
     ) {
-        let Some(Task { name, role }) = self.tasks.running.remove(&index) else {
+        let Some(task) = self.tasks.running.remove(&index) else {
             return;
         };
+        let Task { name, role, .. } = task;
+
         let fail = |cause, ctx: &mut Context<Self>| {
-            let name = name.clone();
+            let name = match role {
+                Role::Command(_) => task.program.clone(),
+                Role::Step | Role::Background => name.clone(),
+            };
             ctx.observe(Observation::Failed(Failure::Server { name, cause }));
         };
 
@@ -170,7 +177,13 @@ impl ServerNode {
 
         log(format!("`{name}` starts"), ctx);
         host.start(index, command, &self.config, ctx.random().next_u64());
-        self.tasks.running.insert(index, Task { name, role });
+
+        let task = Task {
+            name,
+            program: command.program.clone(),
+            role,
+        };
+        self.tasks.running.insert(index, task);
     }
 
     fn run_command_of_operator(

@@ -78,6 +78,9 @@ settings! {
         /// In workloads that converge, the time that nodes get after the last operation and the
         /// last fault. Then each client reads once more.
         pub(crate) recovery: SimDuration = "10s", KeyKind::TIMEOUT;
+        /// If true, clients read only after the `recovery`, so only an acknowledged write can be
+        /// lost. This is for nodes that show a write before they promise to keep it.
+        pub(crate) only_final_reads: bool = const { false };
         /// Maximum number of reads and writes in a transaction.
         pub(crate) max_steps: u32 = 4, KeyKind::count(1..=1_000, "steps");
         /// In `kafka` and in transactions, the number of writes after which clients replace a key.
@@ -140,6 +143,7 @@ impl MaelstromConfig {
         Self::find_key("workload"),
         Self::find_key("availability"),
         Self::find_key("recovery"),
+        Self::find_key("only_final_reads"),
         Self::find_key("max_steps"),
         Self::find_key("writes_per_key"),
         Self::find_key("verify_determinism"),

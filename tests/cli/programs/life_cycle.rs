@@ -168,3 +168,16 @@ fn step_that_never_succeeds_is_named() {
         );
     }
 }
+
+#[test]
+fn clients_can_read_only_after_the_recovery() {
+    for only_final in [false, true] {
+        let servers = format!("{SERVE}\nonly_final_reads = {only_final}");
+        let folder = create_ready_store(1, &servers, "");
+        folder.atropos("run test.toml").with(0);
+
+        let history = folder.read("results/test/0x0/history.jsonl");
+        assert!(history.contains("\"final-read\""));
+        assert_eq!(history.contains("\"read\""), !only_final);
+    }
+}

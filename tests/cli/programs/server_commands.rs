@@ -46,6 +46,25 @@ fn failed_command_is_a_warning() {
 }
 
 #[test]
+fn missing_program_of_a_command_is_named() {
+    let servers = format!("{SERVE}\ncommands.compact = 'no-such-tool compact'");
+    let folder = create_ready_store(1, &servers, &send("compact", 0));
+
+    let error = folder.atropos("run test.toml").with(2).err;
+    assert!(error.contains("`no-such-tool`"), "{error}");
+}
+
+#[test]
+fn misspelt_variable_is_an_error() {
+    let servers = "processes = ['{{ bin }} serve {{ sync }}']\nvariables.sync = ''";
+    let folder = create_ready_store(1, servers, "");
+
+    let misspelt = "validate test.toml --set servers.variables.snyc=1";
+    let error = folder.atropos(misspelt).with(2).err;
+    assert!(error.contains("did you mean `sync`?"), "{error}");
+}
+
+#[test]
 fn wrong_names_are_errors() {
     for (servers, fault, hint) in [
         ("commands.compact = 'true'", "compat", "`compact`"),

@@ -67,7 +67,8 @@ fn search_injects_only_the_faults_of_the_contract() {
 
 #[test]
 fn search_draws_commands_variables_moments_and_threads() {
-    let all = draw_seeds("commands.compact = 'true'\nvariables.sync = ['always', 5]").concat();
+    let all =
+        draw_seeds("commands.compact = 'true {{ sync }}'\nvariables.sync = ['always', 5]").concat();
 
     let moments = [
         "leads", "syncs", "synced", "answers", "renames", "creates", "recovers",

@@ -3,6 +3,8 @@
 mod life_cycle;
 mod prepared_disks;
 
+use std::collections::BTreeSet;
+
 use self::life_cycle::run_cluster;
 use super::templates::{HostPlan, Templates, VARIABLES};
 use super::{commands, moments};
@@ -11,7 +13,7 @@ use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::guest::{Program, Segment, ServerConfig, Tolerance, check_environment};
-use crate::history::suggest_valid_names;
+use crate::history::{find_similar_name, suggest_valid_names};
 use crate::monitor::ASSERTIONS;
 use crate::protocols::program::monitor::PROGRAM;
 use crate::protocols::program::protocol::{declare_effects_of_workload, list_consistency_levels};
@@ -71,6 +73,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     }
 
     problems.extend(check_names(&config).err());
+    problems.extend(find_unused_variable(&config));
 
     let max = Program::MAX_NODES;
     match around.nodes {
@@ -119,6 +122,33 @@ fn check_names(config: &ServerConfig) -> Result<(), KeyProblem> {
         check_own_name("variables", name, '_', &VARIABLES)?;
     }
     Ok(())
+}
+
+fn find_unused_variable(config: &ServerConfig) -> Option<KeyProblem> {
+    let named = config.files.0.iter().chain(&config.commands.0);
+    let templates = (config.processes.iter())
+        .chain(&config.prepare)
+        .chain(&config.form)
+        .chain(named.map(|(_, template)| template));
+
+    let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '_';
+    let words = BTreeSet::from_iter(templates.flat_map(|text| text.split(is_separator)));
+
+    let names = config.variables.0.iter().map(|(name, _)| *name);
+    let (used, unused): (Vec<_>, Vec<_>) = names.partition(|name| words.contains(name));
+    let describe =
+        |name: &str| format!("no command or file has the variable {}", quote_input(name));
+
+    if used.is_empty() {
+        return Some(KeyProblem::new("variables", describe(unused.first()?)).mark_unused_setting());
+    }
+
+    // A scenario cannot remove a variable of its base file, so only a misspelt one is an error.
+    unused.into_iter().find_map(|name| {
+        let similar = find_similar_name(name, &used)?;
+        let message = format!("{}; did you mean `{similar}`?", describe(name));
+        Some(KeyProblem::new("variables", message))
+    })
 }
 
 fn check_own_name(
