@@ -10,14 +10,13 @@ use super::scenario_file::ReferencedFiles;
 use super::shrink::copy_referenced_files;
 use crate::base::keys::ProgramFile;
 use crate::guest::NodeLog;
+use crate::history::write_jsonl;
 use crate::report::{FileBatch, remove_old_files};
 use crate::run::Outcome;
 use crate::scenario::Scenario;
 use crate::scenario::toml_strings::replace_strings;
 
 pub(super) const FOLDER: &str = "finding";
-/// A script imports its neighbours with the same ending, unless the folder is a whole project.
-const MAX_NEIGHBOURS: usize = 16;
 const MAX_VERSION_LINES: usize = 6;
 
 pub(super) struct Finding<'a> {
@@ -35,7 +34,8 @@ impl Finding<'_> {
         let programs = self.copy_programs(&mut batch)?;
 
         let text = replace_strings(self.text, &mut |string| {
-            let is_program = ProgramFile::KEYS.contains(&string.key.as_str());
+            let is_program =
+                ProgramFile::KEYS.contains(&string.key.as_str()) && !is_installed(&string.value);
             let file = Path::new(&string.value)
                 .file_name()
                 .filter(|_| is_program)?;
@@ -43,7 +43,10 @@ impl Finding<'_> {
         });
         let text = copy_referenced_files(&text, self.scenario, self.files, &mut batch)?;
         batch.write("scenario.toml", |out| out.write_all(text.as_bytes()))?;
-        batch.write("README.md", |out| out.write_all(self.describe().as_bytes()))?;
+        batch.write("history.jsonl", |out| write_jsonl(&self.run.history, out))?;
+
+        let page = self.describe(programs.keys());
+        batch.write("README.md", |out| out.write_all(page.as_bytes()))?;
 
         let mut logs = BTreeSet::new();
         for (name, log) in self.run.program.iter().flat_map(|one| one.list_log_files()) {
@@ -70,9 +73,11 @@ impl Finding<'_> {
     fn copy_programs(&self, batch: &mut FileBatch) -> Result<BTreeMap<String, PathBuf>> {
         let mut sources = BTreeMap::new();
         for file in self.scenario.list_program_files() {
-            let path = PathBuf::from(file.path);
+            if is_installed(&file.name) {
+                continue;
+            }
 
-            for source in list_neighbours(&path).into_iter().chain([path]) {
+            for source in list_with_imports(PathBuf::from(file.path)) {
                 let name = source.file_name().unwrap_or_default();
                 sources.insert(name.to_string_lossy().into_owned(), source);
             }
@@ -84,7 +89,7 @@ impl Finding<'_> {
         Ok(sources)
     }
 
-    fn describe(&self) -> String {
+    fn describe<'n>(&self, programs: impl Iterator<Item = &'n String>) -> String {
         let Finding { run, scenario, .. } = self;
         let violation = run.violation().map(|check| {
             format!(
@@ -94,6 +99,7 @@ impl Finding<'_> {
             )
         });
 
+        let programs = Vec::from_iter(programs.map(String::as_str));
         let mut versions = vec![format!("atropos {}", env!("CARGO_PKG_VERSION"))];
         versions.extend(self.list_lines_with_versions());
 
@@ -104,19 +110,22 @@ impl Finding<'_> {
              ## What happened\n\n\
              {explanation}\n\
              `n0.log` has the output of the first server, and `c0.log` that of the first client. \
-             Each line begins with its time in seconds.\n\n\
+             Each line begins with its time in seconds. `history.jsonl` has the operations.\n\n\
              ## Repeat it\n\n\
              `scenario.toml` has the commands, the files and the faults. Install its servers and the \
              driver of its client, and run this in this folder:\n\n\
              ```sh\natropos run scenario.toml\n```\n\n\
              The same executables give the same run. With others, try more seeds: \
              `atropos sweep scenario.toml --seeds 0..100`.\n\n\
+             This folder has copies of these programs:\n\n\
+             {programs}\n\
              ## Versions\n\n\
-             The servers have logged all lines but the first.\n\n\
+             These are the version of atropos, and the lines in which the servers name theirs:\n\n\
              {versions}",
             name = scenario.name,
             violation = quote_as_block(violation.iter().flat_map(|text| text.lines())),
             explanation = quote_as_block(self.explanation.iter().map(String::as_str)),
+            programs = quote_as_block(programs.into_iter()),
             versions = quote_as_block(versions.iter().map(String::as_str)),
         )
     }
@@ -132,33 +141,72 @@ impl Finding<'_> {
         };
 
         let logs = self.run.program.iter().filter_map(|one| one.logs.first());
-        let lines = logs.flat_map(NodeLog::list_lines).filter(has_version);
+        let mut forms = BTreeSet::new();
+        let is_new = |line: &&str| forms.insert(line.replace(|c: char| c.is_ascii_digit(), ""));
+
+        let lines = logs.flat_map(NodeLog::list_lines);
+        let lines = lines.filter(has_version).filter(is_new);
         lines.take(MAX_VERSION_LINES).map(str::to_owned).collect()
     }
 }
 
-fn list_neighbours(script: &Path) -> Vec<PathBuf> {
-    let folder = script.parent().filter(|one| !one.as_os_str().is_empty());
-    let entries = fs::read_dir(folder.unwrap_or(Path::new(".")));
+/// A copy of a program with an absolute path would lack its libraries.
+fn is_installed(path: &str) -> bool {
+    Path::new(path).is_absolute()
+}
 
-    let paths = entries
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|one| one.path());
-    let is_alike = |path: &PathBuf| {
-        script.extension().is_some() && path.extension() == script.extension() && path.is_file()
-    };
+/// Returns `program`, and the scripts beside it that it names, directly or through another one.
+/// The folder can have private files, so no other one may be handed over.
+fn list_with_imports(program: PathBuf) -> Vec<PathBuf> {
+    let mut found = vec![program];
+    let mut next = 0;
 
-    let all = Vec::from_iter(paths.filter(is_alike));
-    if all.len() > MAX_NEIGHBOURS {
-        Vec::new()
-    } else {
-        all
+    while let Some(script) = found.get(next).cloned() {
+        next += 1;
+        let Some(ending) = script.extension() else {
+            continue;
+        };
+
+        let text = fs::read_to_string(&script).unwrap_or_default();
+        let lines = text.lines().filter(|line| is_import(line));
+        let words = lines.flat_map(|line| line.split(|c: char| !is_part_of_name(c)));
+
+        for word in words.filter(|word| !word.is_empty()) {
+            let other = script.with_file_name(word).with_extension(ending);
+            if other.is_file() && !found.contains(&other) {
+                found.push(other);
+            }
+        }
     }
+    found
+}
+
+/// Knows the statements of Python, JavaScript, Ruby and shells.
+fn is_import(line: &str) -> bool {
+    ["import", "require", "source "]
+        .iter()
+        .any(|word| line.contains(word))
+        || line.trim_start().starts_with(". ")
+}
+
+fn is_part_of_name(c: char) -> bool {
+    c.is_alphanumeric() || c == '_' || c == '-'
 }
 
 /// Indented lines are a block of code, whatever characters they have.
 fn quote_as_block<'a>(lines: impl Iterator<Item = &'a str>) -> String {
     lines.map(|line| format!("    {line}\n")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_imported_scripts_are_handed_over() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/servers/search");
+        let expected = ["redis_client.py", "atropos_client.py"].map(|name| folder.join(name));
+
+        assert_eq!(list_with_imports(expected[0].clone()), expected);
+    }
 }

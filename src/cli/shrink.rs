@@ -439,9 +439,10 @@ fn search_with_progress(
         bar.set_message(message);
     };
 
+    let files = keep_heads_of_servers(scenario, files);
     let environment = Environment {
         runner: session.runner,
-        read: &|text| read_variant(protocols, scenario, files, text).ok(),
+        read: &|text| read_variant(protocols, scenario, &files, text).ok(),
         threads: args
             .threads
             .map_or_else(count_available_threads, usize::from),
@@ -505,6 +506,21 @@ fn read_variant(
     let mut variant = Reader::new(protocols).opener(&open).read(source)?;
     variant.limits.memory_bytes = original.limits.memory_bytes;
     Ok(variant)
+}
+
+/// The search reads the files for each variant. A server can have hundreds of MB, and its run
+/// depends only on the first bytes of this copy.
+fn keep_heads_of_servers(scenario: &Scenario, files: &ReferencedFiles) -> ReferencedFiles {
+    let mut files = files.clone();
+
+    for program in scenario.list_program_files() {
+        if let Some(file) = files.get_mut(&program.name)
+            && scenario.servers().is_some()
+        {
+            file.text = program.head;
+        }
+    }
+    files
 }
 
 /// Copies the files that `text` refers to, such as a latency matrix. Returns the text with the

@@ -176,7 +176,12 @@ pub(crate) fn shrink(
 
     search.ends_runs_at_time_limit = true;
     let first = stop_at_violation(&mut search, &original).unwrap_or_else(|| original.clone());
-    let mut best = find_smallest_case(&mut search, first);
+    let mut best = find_smallest_case(&mut search, first.clone());
+
+    // Explicit timing adds faults, and a search that ends early may not have removed any of them.
+    if best.size.faults > first.size.faults && best.size.operations >= first.size.operations {
+        best = first;
+    }
     remove_unused_settings(&mut search, &mut best);
 
     search.ignore_earlier_interrupt();
