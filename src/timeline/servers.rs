@@ -135,9 +135,11 @@ impl Explanation<'_> {
             self.list_observations("Damage to files:", &damage);
         }
 
+        let answer = first.and_then(|operation| recording.find_answer(operation));
         if let Some(healthy) = &recording.healthy_log {
-            self.list_unusual_log_lines(healthy, since, until);
-        } else if let Some((_, answer)) = first.and_then(|one| recording.find_answer(one)) {
+            let suspect = answer.map(|(_, answer)| answer.from);
+            self.list_unusual_log_lines(healthy, suspect, since, until);
+        } else if let Some((_, answer)) = answer {
             self.list_new_log_lines(answer.from, answer.sent, until);
         }
     }
@@ -174,7 +176,14 @@ impl Explanation<'_> {
     }
 
     /// Shows the first line of each form on each host from `since` on, or else the last ones.
-    fn list_unusual_log_lines(&mut self, healthy: &HealthyLog, since: SimTime, until: SimTime) {
+    /// Among too many lines, those of the `suspect` host are preferred.
+    fn list_unusual_log_lines(
+        &mut self,
+        healthy: &HealthyLog,
+        suspect: Option<usize>,
+        since: SimTime,
+        until: SimTime,
+    ) {
         let recording = self.recording;
         let mut forms = BTreeSet::new();
 
@@ -192,6 +201,11 @@ impl Explanation<'_> {
         if since == SimTime::ZERO {
             lines.drain(..lines.len().saturating_sub(MAX_LINES));
         }
+
+        let shown = lines.len().min(MAX_LINES);
+        lines.sort_by_key(|line| Some(recording.find_observer(line)) != suspect);
+        lines[..shown].sort_by_key(|line| recording.find_time(line));
+
         self.list_observations("A run without faults logs no lines like these:", &lines);
     }
 

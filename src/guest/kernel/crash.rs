@@ -7,6 +7,7 @@
 //! With the chance `disk.torn`, a file also gets the rare states that Ferrite has found on ext4 (Bornholt
 //! et al., "Specifying and Checking File System Crash-Consistency Models", ASPLOS 2016, 3.5).
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::content::{PAGE_BYTES, split_at_units};
@@ -71,6 +72,9 @@ impl FileSystem {
             let loss = file.crash(unit, first_lost, start, draws);
             losses.extend(loss.filter(|_| named.contains(id)));
         }
+
+        // A log of transactions usually loses more changes than the files beside it.
+        losses.sort_by_key(|loss| Reverse(loss.changes));
 
         self.mount();
         losses
