@@ -2,7 +2,7 @@
 # Runs the examples with real servers, and checks what each must and must not lose.
 #
 # Usage: tests/runners/servers.sh ATROPOS [SEEDS] [PART...]. The parts are sqlite, redis, sentinel,
-# openraft, zookeeper, etcd, postgresql and nats. The first two run SEEDS seeds of each variant, by default 50;
+# openraft, zookeeper, etcd, postgresql, nats, search and sdks. The first two run SEEDS seeds of each variant, by default 50;
 # the others fewer.
 set -euo pipefail
 
@@ -122,7 +122,7 @@ test_etcd() {
         repeat "etcd with $cpus processors" etcd/cluster.toml $((seeds * 3 / 10)) --set servers.cpus=$cpus
     done
 
-    # About one seed in five has a stale read.
+    # About one seed in three has a stale read.
     sweep etcd/cluster.toml $((seeds > 20 ? seeds / 2 : 10)) --set 'servers.client_arguments=["--serializable"]'
     expect some "etcd with serializable reads is not" '"failure_kind":"linearizability'
 }
@@ -171,7 +171,54 @@ test_nats() {
     repeat "NATS JetStream" nats/jetstream.toml $((seeds / 10)) --set "$interpreter"
 }
 
-[ $# -gt 0 ] || set -- sqlite redis sentinel openraft zookeeper etcd postgresql nats
+# Each search must at least get its servers ready, and judge them.
+test_search() {
+    local name
+    for name in redis:redis-server etcd:etcdctl postgresql:pg_isready; do
+        has "${name#*:}" "redis, psycopg2" "redis-server etcd-client postgresql python3-redis python3-psycopg2" || return 0
+
+        PATH=$PATH:$(echo /usr/lib/postgresql/*/bin) sweep "search/${name%:*}.toml" $((seeds / 10))
+        expect some "The search of ${name%:*} is valid" "$valid"
+    done
+}
+
+# plant LANGUAGE KINDS FLAGS... demands that a sweep finds the violation of each kind, and none without one.
+plant() {
+    local kind code
+    for kind in none $2; do
+        code=0
+        "$atropos" sweep "$sdks/test.toml" --seeds 0..5 --out "$1-$kind" \
+            --set "servers.client_arguments=[\"$kind\"]" "${@:3}" >output 2>&1 || code=$?
+
+        echo "$1 with the violation of $kind: the exit code is $code"
+        if [ "$kind" = none ]; then
+            [ "$code" -eq 0 ]
+        else
+            [ "$code" -eq 1 ]
+            grep -qF "\`$kind\`" output
+        fi
+    done
+}
+
+test_sdks() {
+    local sdks=$examples/../../tests/runners/sdks
+    local of_runs="always always-or-unreachable unreachable sometimes"
+
+    (
+        cd "$sdks"
+        cargo fmt --check
+        CLIPPY_CONF_DIR=$work cargo clippy --locked --quiet --target-dir "$work/target" -- -D warnings
+        cargo build --locked --quiet --target-dir "$work/target"
+    )
+    plant Rust "$of_runs reachable never-reached" --set "servers.client=\"$work/target/debug/asserts\""
+
+    # Without a catalogue, this SDK does not declare the assertions that it never reaches.
+    python3 -m venv "$work/sdk"
+    "$work/sdk/bin/pip" install --quiet --disable-pip-version-check antithesis==0.4.0
+    plant Python "$of_runs" --set "servers.client_interpreter=\"$work/sdk/bin/python\""
+}
+
+[ $# -gt 0 ] || set -- sqlite redis sentinel openraft zookeeper etcd postgresql nats search sdks
 for part in "$@"; do
     "test_$part"
 done
