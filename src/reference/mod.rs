@@ -334,7 +334,6 @@ fn select_topics<'r>(topics: &[Topic<'r>], name: &str) -> Vec<Topic<'r>> {
     topics.iter().filter(is_named).copied().collect()
 }
 
-/// Finds a path in JSON, such as `losses.lost`, or the column of a protocol's counter.
 /// Explains a `failure_kind`, such as `drill/long-outage`. The kinds of an invariant have only the
 /// description of their check.
 fn find_failure_kind<'r>(topics: &[Topic<'r>], name: &str) -> Option<Vec<Topic<'r>>> {
@@ -352,6 +351,7 @@ fn find_failure_kind<'r>(topics: &[Topic<'r>], name: &str) -> Option<Vec<Topic<'
     Some(found)
 }
 
+/// Finds a path in JSON, such as `losses.lost`, or the column of a protocol's counter.
 fn find_path_in_output<'r>(mut topics: Vec<Topic<'r>>, path: &str) -> (Vec<Topic<'r>>, NameMatch) {
     topics.retain(|topic| {
         matches!(
