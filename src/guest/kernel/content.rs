@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::Arc;
 
 pub(super) const PAGE_BYTES: u64 = 4_096;
 
 #[derive(Clone, Default)]
 pub(super) struct Content {
     pub(super) size: u64,
-    /// By their offsets. All bytes from `size` on are 0.
-    pages: BTreeMap<u64, Vec<u8>>,
+    /// By their offsets. All bytes from `size` on are 0. All copies of a prepared disk share
+    /// the pages that they have not changed.
+    pages: BTreeMap<u64, Arc<[u8; PAGE_BYTES as usize]>>,
 }
 
 impl Content {
@@ -19,8 +21,8 @@ impl Content {
         for (offset, piece) in split_at_units(offset, bytes, PAGE_BYTES) {
             let start = offset % PAGE_BYTES;
             let page = self.pages.entry(offset - start);
-            let page = page.or_insert_with(|| vec![0; PAGE_BYTES as usize]);
-            page[start as usize..][..piece.len()].copy_from_slice(piece);
+            let page = page.or_insert_with(|| Arc::new([0; PAGE_BYTES as usize]));
+            Arc::make_mut(page)[start as usize..][..piece.len()].copy_from_slice(piece);
         }
     }
 
@@ -29,7 +31,7 @@ impl Content {
         self.pages.split_off(&size);
 
         if let Some(page) = self.pages.get_mut(&(size - size % PAGE_BYTES)) {
-            page[(size % PAGE_BYTES) as usize..].fill(0);
+            Arc::make_mut(page)[(size % PAGE_BYTES) as usize..].fill(0);
         }
     }
 

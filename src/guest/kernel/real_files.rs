@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata};
-use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::Path;
 
@@ -39,11 +39,25 @@ pub(super) fn read_content(mut file: File) -> io::Result<Content> {
 }
 
 pub(super) fn write_content(path: &Path, content: &Content) -> io::Result<()> {
-    let mut file = File::create(path)?;
+    const BYTES_PER_CALL: u64 = 256 << 10;
+
+    let capacity = content.size.min(BYTES_PER_CALL) as usize;
+    let mut file = BufWriter::with_capacity(capacity, File::create(path)?);
+    let mut end = 0;
+
     for (offset, page) in content.list_pages() {
-        write_at(&mut file, offset, page)?;
+        if offset != end {
+            file.seek(SeekFrom::Start(offset))?;
+        }
+        file.write_all(page)?;
+        end = offset + page.len() as u64;
     }
-    file.set_len(content.size)
+    file.flush()?;
+
+    if end < content.size {
+        file.get_ref().set_len(content.size)?;
+    }
+    Ok(())
 }
 
 pub(in crate::guest) fn copy_with_holes(from: &Path, to: &Path) -> io::Result<()> {
@@ -105,11 +119,6 @@ pub(super) fn list_open_files(
         }
     }
     open
-}
-
-pub(super) fn write_at(file: &mut File, offset: u64, bytes: &[u8]) -> io::Result<()> {
-    file.seek(SeekFrom::Start(offset))?;
-    file.write_all(bytes)
 }
 
 #[cfg(target_os = "linux")]
