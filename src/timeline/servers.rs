@@ -198,7 +198,7 @@ impl Explanation<'_> {
         };
         let mut lines: Vec<_> = recording.observations.iter().filter(is_unusual).collect();
 
-        if since == SimTime::ZERO {
+        if self.listed_operations.is_empty() {
             lines.drain(..lines.len().saturating_sub(MAX_LINES));
         }
 
