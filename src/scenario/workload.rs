@@ -107,9 +107,11 @@ impl Workload {
     fn with_servers(self) -> Self {
         Workload {
             has_services: false,
+            // Far below the true cost, or `shrink` would end after a few runs.
             cost: RunCost {
-                per_node: 500_000,
-                ..self.cost
+                per_event: 10,
+                per_node: 50_000,
+                per_run: 250_000,
             },
             ..self
         }

@@ -240,6 +240,11 @@ impl Budget {
 
 /// A run that does not fail continues until its duration.
 fn estimate_events(case: &Case) -> u64 {
+    // Their starts cost more than their events.
+    if case.scenario.servers().is_some() {
+        return case.estimate_work();
+    }
+
     let growth = case.scenario.duration.as_ns() / case.ended.as_ns().max(1);
     let events = case.size.events.saturating_mul(growth).max(1);
 

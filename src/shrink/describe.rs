@@ -5,7 +5,7 @@ use super::random_faults::RandomFault;
 use super::search::Case;
 use crate::base::keys::{SettingValue, Settings, Target};
 use crate::base::long_text::shorten_message;
-use crate::base::{NodeId, SimTime, pluralize};
+use crate::base::{Latency, NodeId, Probability, SimDuration, SimTime, pluralize};
 
 /// A description lists at most this number of faults.
 const MAX_FAULTS: usize = 8;
@@ -181,7 +181,8 @@ fn describe_other_keys(fault: &Settings) -> String {
 
     let mut others = Vec::new();
     for (key, value) in fault.iter() {
-        if !NAMED.contains(&key) {
+        let is_described = key == "when" && describe_moment(fault).is_some();
+        if !NAMED.contains(&key) && !is_described {
             let unit = if matches!(key, "slow" | "fast") {
                 " ppm"
             } else {
@@ -204,8 +205,33 @@ fn describe_times(fault: &Settings) -> String {
 
     format_phrase(fault, "by", "by")
         + &format_phrase(fault, start, "at")
+        + &describe_moment(fault).unwrap_or_default()
         + &format_phrase(fault, "every", "every")
         + &format_phrase(fault, "for", "for")
+}
+
+/// Returns `None` unless the fault waits for one certain occurrence of a moment.
+fn describe_moment(fault: &Settings) -> Option<String> {
+    let when = fault
+        .moment("when")
+        .filter(|when| when.chance == Probability::ALWAYS)?;
+    let Latency::Constant(after) = when.after else {
+        return None;
+    };
+
+    let delay = match after {
+        SimDuration::ZERO => "at".to_owned(),
+        _ => format!("{after} after"),
+    };
+    let moment = match when.nth? {
+        1 => format!("the first moment `{}`", when.moment),
+        nth => format!("the moment `{}` number {nth}", when.moment),
+    };
+    let start = match when.since {
+        SimTime::ZERO => String::new(),
+        since => format!(" from {} on", since.since(SimTime::ZERO)),
+    };
+    Some(format!(" {delay} {moment}{start}"))
 }
 
 /// Returns a phrase such as " of n3", or an empty text if the fault lacks the key.
@@ -258,6 +284,9 @@ fn format_target(target: &Target) -> String {
     match target {
         Target::Nodes(nodes) => format_nodes(nodes),
         Target::Leader => "the leader".to_owned(),
+        Target::Itself => "the node".to_owned(),
+        Target::Random => "a random node".to_owned(),
+        Target::All => "all nodes".to_owned(),
         target => target.to_string(),
     }
 }

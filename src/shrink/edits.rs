@@ -50,6 +50,12 @@ pub(super) enum Edit {
         at: SimDuration,
         duration: SimDuration,
     },
+    /// Ends the faults and the operations at this time. If the last fault is a later crash, it moves
+    /// there, because only a crash may show what an earlier fault has left unsynced.
+    EndWorkload(SimDuration),
+    /// Moves all faults, also those at moments, and the end of the workload to an earlier time.
+    SkipStart(SimDuration),
+    Replace(Draft),
     /// Moves all faults and pins from the time `since` on, and the end of faults, to an earlier
     /// time.
     Advance {
@@ -111,6 +117,9 @@ impl Edit {
                 draft.retain_faults(|fault| fault.duration("at").is_none_or(|start| start <= *at));
                 draft.set_duration(*duration);
             }
+            Edit::EndWorkload(at) => end_workload(&mut draft, *at),
+            Edit::SkipStart(by) => skip_start(&mut draft, *by),
+            Edit::Replace(other) => draft.clone_from(other),
             Edit::Advance {
                 since,
                 by,
@@ -147,6 +156,49 @@ impl Edit {
             _ => false,
         }
     }
+}
+
+fn end_workload(draft: &mut Draft, end: SimDuration) {
+    if let Some(&last) = draft.list_fault_positions().last() {
+        let fault = &mut draft.tables[last].settings;
+        if fault.text("kind").as_deref() == Some("crash") && fault.duration("at") > Some(end) {
+            fault.insert_setting("at", SettingValue::Duration(end));
+        }
+    }
+    draft.retain_faults(|fault| find_start(fault).is_none_or(|start| start <= end));
+
+    let end = SettingValue::Duration(end + SimDuration::from_ms(1));
+    draft
+        .section_mut("[liveness]")
+        .insert_setting("after", end.clone());
+    draft.section_mut("[clients]").insert_setting("until", end);
+}
+
+fn skip_start(draft: &mut Draft, by: SimDuration) {
+    advance_faults(draft, by, by);
+
+    for SectionSettings { header, settings } in &mut draft.tables {
+        if header == "[clients]"
+            && let Some(until) = settings.duration("until").filter(|until| *until > by)
+        {
+            settings.insert_setting("until", SettingValue::Duration(until - by));
+        }
+
+        if header == FAULTS
+            && let Some(mut when) = settings.moment("when")
+        {
+            when.since = SimTime::from_ns(when.since.as_ns().saturating_sub(by.as_ns()));
+            settings.insert_setting("when", SettingValue::Moment(when));
+        }
+    }
+}
+
+/// Returns the time before which the fault cannot occur.
+pub(super) fn find_start(fault: &Settings) -> Option<SimDuration> {
+    let since = fault
+        .moment("when")
+        .map(|when| when.since.since(SimTime::ZERO));
+    since.or(fault.duration("at"))
 }
 
 fn advance_faults(draft: &mut Draft, since: SimDuration, by: SimDuration) {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use super::draft::{Draft, FAULTS};
 use super::edits::round_down;
-use crate::base::keys::{SettingValue, Settings, Target};
-use crate::base::{Address, NodeId, SimDuration, SimTime};
+use crate::base::keys::{Moment, MomentCondition, SettingValue, Settings, Target};
+use crate::base::{Address, Latency, NodeId, SimDuration, SimTime};
 use crate::engine::{InjectedFault, InjectionLog, Loss, RoutedMessage};
 use crate::faults::{FaultAction, HoldFault, PartitionShape, TargetedMessageFault};
 
@@ -41,6 +41,46 @@ pub(super) fn make_faults_explicit(
     log: &InjectionLog,
     selector: MessageSelector,
 ) -> Draft {
+    replace_schedule(draft, log, selector, |_, _| None)
+}
+
+/// Like [`make_faults_explicit`], but a fault at a moment goes on waiting for it. The threads of a real
+/// server can stall before a stop at a fixed time, which would change the run.
+pub(super) fn make_faults_occur_once(
+    draft: &Draft,
+    log: &InjectionLog,
+    selector: MessageSelector,
+) -> Draft {
+    replace_schedule(draft, log, selector, |template, fault| {
+        let when = template.moment("when")?;
+        let follows_fault = when.moment == Moment::PREVIOUS_FAULT.name;
+
+        let (moment, after) = match when.after {
+            Latency::Constant(after) if !follows_fault => (when.moment, after),
+            _ if !fault.action.ends_processes_at_once() => return None,
+            // The time of the moment is not known, so the delay counts from the start of the run.
+            _ => (
+                Moment::NODE_STARTED.name.to_owned(),
+                fault.at.since(SimTime::ZERO),
+            ),
+        };
+
+        Some(MomentCondition {
+            since: SimTime::from_ns(fault.at.as_ns() - after.as_ns()),
+            nth: Some(1),
+            after: after.into(),
+            ..MomentCondition::new(moment)
+        })
+    })
+}
+
+/// `find_moment` gets the table of an injected fault, and returns what replaces its fixed time.
+fn replace_schedule(
+    draft: &Draft,
+    log: &InjectionLog,
+    selector: MessageSelector,
+    find_moment: fn(&Settings, &InjectedFault) -> Option<MomentCondition>,
+) -> Draft {
     let schedule: Vec<&Settings> = draft.list_faults().collect();
     let mut explicit = draft.clone();
     explicit.tables.retain(|table| table.header != FAULTS);
@@ -60,17 +100,24 @@ pub(super) fn make_faults_explicit(
             fault.lasts = Some(fault.lasts.map_or(gap, |lasts| lasts.min(gap)));
         }
 
+        let moment = find_moment(template, &fault);
+
         // A fault at a fixed time precedes the other events of that instant, such as the critical
         // moment.
         if let Some(when) = template.moment("when")
             && when.after.is_zero()
+            && moment.is_none()
         {
             let step = SimDuration::from_ns(1);
             fault.at += step;
             fault.lasts = fault.lasts.map(|lasts| lasts.max(step * 2) - step);
         }
 
-        for table in create_fault_tables(template, &fault) {
+        for mut table in create_fault_tables(template, &fault) {
+            if let Some(when) = &moment {
+                table.remove_setting("at");
+                table.insert_setting("when", SettingValue::Moment(when.clone()));
+            }
             explicit.add_fault(table);
         }
     }

@@ -11,6 +11,8 @@
 //! 6. `other_seeds` adds the operations and the timing with which other seeds fail too.
 //! 7. `ablation` measures what the failure depends on.
 //!
+//! Real servers are too slow for the first four steps, and get those of `servers` instead.
+//!
 //! Each variant is the text of a scenario file, so the result reproduces the failure on its own.
 
 mod ablation;
@@ -26,6 +28,7 @@ mod pinning;
 mod random_faults;
 mod report;
 mod search;
+mod servers;
 mod stalls;
 #[cfg(test)]
 mod tests;
@@ -133,6 +136,7 @@ pub(crate) fn shrink_persistently(
 
     let mut best = search_with(max_work)?;
     while best.size.faults > MAX_FAULTS_OF_SIMPLE_RUN
+        && scenario.servers().is_none()
         && max_work <= environment.max_work
         && !environment.interrupt.is_interrupted()
     {
@@ -176,12 +180,10 @@ pub(crate) fn shrink(
 
     search.ends_runs_at_time_limit = true;
     let first = stop_at_violation(&mut search, &original).unwrap_or_else(|| original.clone());
-    let mut best = find_smallest_case(&mut search, first.clone());
-
-    // Explicit timing adds faults, and a search that ends early may not have removed any of them.
-    if best.size.faults > first.size.faults && best.size.operations >= first.size.operations {
-        best = first;
-    }
+    let mut best = match scenario.servers() {
+        Some(_) => servers::find_smallest_case(&mut search, first),
+        None => find_smallest_case(&mut search, first),
+    };
     remove_unused_settings(&mut search, &mut best);
 
     search.ignore_earlier_interrupt();
@@ -218,12 +220,22 @@ pub(crate) fn shrink(
         size: best.size,
         fault_sources: best.draft.list_faults().count() + best.random_faults.len(),
         pins: describe::describe_pins(&best.draft),
-        has_explicit_faults: has_explicit_faults(&best.draft) && best.random_faults.is_empty(),
+        has_explicit_faults: has_fixed_schedule(&best),
         removed_kinds: list_removed_kinds(outcome, &best),
         ineffective_kinds: list_ineffective_kinds(&best),
         ablation,
         runs,
     })
+}
+
+/// For real servers, one certain occurrence of a moment counts as a fixed time.
+fn has_fixed_schedule(case: &Case) -> bool {
+    let mut others = case.draft.clone();
+    if case.scenario.servers().is_some() {
+        others.retain_faults(|fault| !servers::occurs_at_one_moment(fault));
+    }
+
+    has_explicit_faults(&others) && case.random_faults.is_empty()
 }
 
 /// Returns the kinds of fault that `original` injected and that `shrunk` lacks, sorted.

@@ -1,0 +1,104 @@
+//! Shrinks a run of real servers, for which the effort allows about a hundred runs.
+//!
+//! No pin reaches the threads of a server, so each edit changes all that follows it. The steps
+//! therefore begin with the edits that keep the start of the run, and try new seeds last.
+
+use super::edits::{Edit, find_start, list_large_edits, list_removals, round_down, round_up};
+use super::explicit::{MessageSelector, make_faults_occur_once};
+use super::search::{Case, Search};
+use super::{has_fixed_schedule, improve};
+use crate::base::keys::Settings;
+use crate::base::{Latency, Probability, SimDuration, SimTime};
+
+const NEW_SEEDS: u64 = 3;
+
+pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
+    let max_work = search.environment.max_work;
+    let share = |percent: u64| max_work / 100 * percent;
+
+    remove_unused_tables(search, &mut best);
+    search.pass(&mut best, list_coarse_edits, 0, share(25));
+
+    if !has_fixed_schedule(&best) {
+        let single = search.convert_once(&best, make_faults_occur_once, MessageSelector::Time);
+        if let Some(case) = single.filter(|case| case.size.faults <= best.size.faults) {
+            best = case;
+        }
+    }
+
+    while search.pass(&mut best, list_coarse_edits, 0, share(50)) {}
+    search.pass(&mut best, list_coarse_edits, NEW_SEEDS, share(65));
+
+    while search.pass(&mut best, list_large_edits, 0, max_work) {}
+    improve(search, &mut best, max_work);
+
+    remove_unused_tables(search, &mut best);
+    best
+}
+
+pub(super) fn occurs_at_one_moment(fault: &Settings) -> bool {
+    let is_constant = |time: Latency| matches!(time, Latency::Constant(_));
+
+    fault.moment("when").is_some_and(|when| {
+        when.nth.is_some() && when.chance == Probability::ALWAYS && is_constant(when.after)
+    }) && fault.latency("for").is_none_or(is_constant)
+}
+
+/// Many drawn faults wait for a moment that never comes.
+fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {
+    let log = search.record_injections(&best.scenario, &best.seed);
+
+    let mut unused = Vec::new();
+    for (index, table) in (0..).zip(best.draft.list_fault_positions()) {
+        if log.faults.iter().all(|fault| fault.index != index) {
+            unused.push(table);
+        }
+    }
+
+    if !unused.is_empty()
+        && let Some(case) =
+            search.reproduce(&Edit::RemoveTables(unused).apply(&best.draft), &best.seed)
+        && case.cost < best.cost
+    {
+        *best = case;
+    }
+}
+
+fn list_coarse_edits(case: &Case) -> Vec<Edit> {
+    let mut edits = list_earlier_ends(case);
+    edits.extend(list_removals(&case.draft));
+    edits.extend(list_removals_of_probabilities(case));
+    edits.extend(list_later_starts(case));
+    edits
+}
+
+fn list_later_starts(case: &Case) -> Vec<Edit> {
+    const MIN_GAIN: SimDuration = SimDuration::from_ms(20);
+
+    let first = case.draft.list_faults().map(find_start).min().flatten();
+    let tenth = first.unwrap_or_default().as_ns() / 10;
+
+    let times = [9, 5].map(|count| round_down(SimDuration::from_ns(tenth * count), 2));
+    let gains = times.into_iter().filter(|by| *by >= MIN_GAIN);
+    gains.map(Edit::SkipStart).collect()
+}
+
+/// Final reads find a loss long after its cause.
+fn list_earlier_ends(case: &Case) -> Vec<Edit> {
+    let end = case.scenario.start_of_recovery();
+    if case.scenario.clients.until.is_none() || case.ended < end {
+        return Vec::new();
+    }
+
+    let eighth = end.since(SimTime::ZERO).as_ns() / 8;
+    let times = [2, 4, 6, 7].map(|count| round_up(SimDuration::from_ns(eighth * count), 2));
+    times.map(Edit::EndWorkload).to_vec()
+}
+
+fn list_removals_of_probabilities(case: &Case) -> impl Iterator<Item = Edit> {
+    let drafts = case
+        .random_faults
+        .iter()
+        .map(|fault| fault.remove_from(&case.draft));
+    drafts.map(Edit::Replace)
+}
