@@ -445,6 +445,11 @@ impl Swarm {
         self.commands.iter().filter(is_random).collect()
     }
 
+    pub(crate) fn sends_command(&self, name: &str) -> bool {
+        let commands = self.list_random_commands();
+        commands.iter().any(|command| command.name == name)
+    }
+
     pub(super) fn list_commands_that_change_members(&self) -> Vec<&'static AdminCommand> {
         let mut commands = self.list_random_commands();
         commands.retain(|command| command.changes_members);

@@ -69,6 +69,8 @@ pub(crate) enum HostEvent {
     Abandons(u16),
     /// Another host has reached the program.
     Serves(ProgramIndex),
+    /// The program has started a child process.
+    Forks(ProgramIndex),
     /// A step of a connection.
     Note(String),
     /// A line that a program has written for the SDKs of Antithesis.
@@ -205,6 +207,15 @@ impl Host {
         if let Some(Some(program)) = self.programs.get_mut(index) {
             program.paused_until = program.paused_until.max(until);
         }
+    }
+
+    /// Returns the id of the killed process, or `None` if the program has no child.
+    pub(crate) fn kill_youngest_child(&mut self, index: ProgramIndex) -> Option<u32> {
+        self.kernel.borrow_mut().kill_youngest_child(index)
+    }
+
+    pub(crate) fn has_unsynced_log(&self) -> bool {
+        self.access(|devices| devices.disk.has_unsynced_log())
     }
 
     pub(crate) fn is_listening(&self, index: ProgramIndex) -> bool {
@@ -434,6 +445,10 @@ impl Host {
         let serving = kernel.take_serving_programs();
         self.events
             .extend(serving.into_iter().map(HostEvent::Serves));
+
+        let forking = kernel.take_forking_programs();
+        self.events
+            .extend(forking.into_iter().map(HostEvent::Forks));
 
         let devices = kernel.devices.as_mut().expect("a host has devices");
         self.events

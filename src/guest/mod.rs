@@ -7,7 +7,7 @@
 //!   saves the start of Python, and `processor` the cost of waking another core.
 //! * `native` preloads a library into any other program, for the same purpose.
 //! * `kernel` answers that library's requests about files and sockets. A [`Host`] runs the programs
-//!   of [`ServerConfig`] on one kernel, with the `host_files` of its system.
+//!   of [`ServerConfig`] on one kernel, with the `host_files` of its system. Faults aim at its `moments`.
 //!   `wire` has what the library and the kernel agree on.
 //! * `usage` measures what native programs take of the real machine, and `inspection` looks into them.
 //! * `wasm` runs a WebAssembly module.
@@ -30,6 +30,7 @@ mod language;
 mod lifeline;
 mod lockstep;
 mod log;
+pub(crate) mod moments;
 #[cfg(unix)]
 mod native;
 #[cfg(unix)]
@@ -60,7 +61,9 @@ pub(crate) use lockstep::{
 pub(crate) use log::NodeLog;
 pub(crate) use program::{Program, check_environment};
 pub(crate) use repetition::repeat_with_other_processes;
-pub(crate) use servers::{CommandLine, ServerConfig, Tolerance, name_in_program_folder};
+pub(crate) use servers::{
+    BLOCK_CLIENTS, CommandLine, KILL_CHILD, ServerConfig, Tolerance, name_in_program_folder,
+};
 #[cfg(feature = "wasm")]
 pub(crate) use wasm::announce_compilations;
 

@@ -10,6 +10,10 @@ use crate::base::keys::{
 };
 use crate::base::{Address, SimDuration};
 
+// The built-in commands that the search uses by name.
+pub(crate) const BLOCK_CLIENTS: &str = "block-clients";
+pub(crate) const KILL_CHILD: &str = "kill-child";
+
 settings! {
     /// The processes of a host, and the program of the clients.
     #[derive(Clone, PartialEq, Debug)]
@@ -44,8 +48,8 @@ settings! {
         pub(crate) removals: Vec<String> = Vec::new(), KeyKind::Texts;
         /// The further faults that swarm testing injects since edition 2, because the servers
         /// promise to survive them: `disk-errors`, `lost-disks`, `torn-sectors`, `flipped-bits`,
-        /// `truncated-files`, `misplaced-blocks` and `clock-faults`. The fault `bit_rot` causes one
-        /// of the three kinds of damage in this list, by default a flipped bit.
+        /// `truncated-files`, `misplaced-blocks`, `clock-faults` and `killed-children`. The fault
+        /// `bit_rot` causes one of the three kinds of damage in this list, by default a flipped bit.
         pub(crate) tolerates: Vec<String> = Vec::new(), KeyKind::Texts;
         /// Path of a server that is not installed, relative to the folder of the scenario. A command
         /// names it as `{{ bin }}`.
@@ -103,6 +107,8 @@ choices! {
         MisplacedBlocks = "misplaced-blocks",
         /// Clocks differ, step, drift and stop.
         ClockFaults = "clock-faults",
+        /// A child process of a server is killed, as when the memory runs out.
+        KilledChildren = "killed-children",
     }
 }
 
@@ -117,6 +123,7 @@ impl Tolerance {
                 &["bit_rot"]
             }
             Tolerance::ClockFaults => &["step_clock", "drift_clock", "stop_clock"],
+            Tolerance::KilledChildren => &[],
         }
     }
 }
@@ -175,6 +182,10 @@ impl ServerConfig {
     pub(crate) fn list_tolerances(&self) -> impl Iterator<Item = Tolerance> {
         let names = self.tolerates.iter();
         names.filter_map(|name| Tolerance::from_name(name))
+    }
+
+    pub(crate) fn has_tolerance(&self, wanted: Tolerance) -> bool {
+        self.list_tolerances().any(|one| one == wanted)
     }
 
     /// The list is never empty.

@@ -59,6 +59,13 @@ pub(crate) fn name_faults_of_seed(
 
     let mut seen = BTreeSet::new();
     kinds.retain(|kind| seen.insert(*kind));
+    if declared
+        .as_ref()
+        .is_some_and(|drawn| drawn.settings.faults.is_empty())
+    {
+        return kinds;
+    }
+
     kinds.extend(
         swarm
             .selects_faults_at_moments(seed)

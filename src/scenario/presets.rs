@@ -154,7 +154,7 @@ duration = "12s"
 chance = 0.15
 strength = 1.0
 moments = 0.9
-bursts = 0.7
+bursts = 0.85
 [clients]
 count = 4
 timeout = "5s"

@@ -118,6 +118,8 @@ class _Session:
 
     def answer(self, request: Message) -> Message:
         if failure := self.open():
+            # Each attempt can cost a recovering server a new process.
+            time.sleep(0.05)
             return failure
 
         kind = request["type"]

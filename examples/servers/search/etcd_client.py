@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -S
-"""Keeps registers in etcd, or watches one key, through its JSON gateway."""
+"""Keeps registers or a set in etcd, or watches one key, through its JSON gateway."""
 
 import base64
 import json
@@ -11,6 +11,7 @@ from atropos_client import report_leader, serve
 Message = dict[str, Any]
 
 WATCHED_KEY = -1
+ALL_KEYS = {"key": "AA==", "range_end": "AA=="}
 
 
 def encode(value: int) -> str:
@@ -36,7 +37,10 @@ class Client:
             raise OSError(reply)
         return reply
 
-    def read(self, key: int) -> int | None:
+    def read(self, key: int | None = None) -> int | list[int] | None:
+        if key is None:
+            return [decode(pair) for pair in self.post("kv/range", ALL_KEYS).get("kvs", [])]
+
         reply = self.post("kv/range", {"key": encode(key)})
         self.follow_term(int(reply["header"]["raft_term"]))
         return decode(reply["kvs"][0]) if "kvs" in reply else None
@@ -49,6 +53,9 @@ class Client:
         condition = {"key": encode(key), "target": "VALUE", "value": encode(old)}
         change = {"requestPut": {"key": encode(key), "value": encode(new)}}
         return "succeeded" in self.post("kv/txn", {"compare": [condition], "success": [change]})
+
+    def add(self, element: int) -> None:
+        self.write(element, element)
 
     def put(self, value: int) -> int:
         return self.write(WATCHED_KEY, value)

@@ -1,27 +1,26 @@
-//! The disk of a host. It follows the calls of programs, and rebuilds the real folder after a crash.
+//! The disk of a host. It follows the calls of programs.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use super::content::PAGE_BYTES;
-use super::crash::Loss;
-use super::file_system::{DiskRules, FOLDER, File, FileId, FileSystem, LINK, REGULAR, SyncScope};
+use super::file_system::{DiskRules, FOLDER, File, FileId, FileSystem, REGULAR, SyncScope};
 use super::folder::{DATA, OwnFolder, TEMPORARY};
 use super::mappings::Mappings;
-use super::real_files::{
-    convert_name, identify, make_node, read_content, set_mode, symlink, write_content,
-};
+use super::real_files::{convert_name, identify, read_content, set_mode};
 use super::syncs::{SyncOutcome, Syncs};
 use super::{Caller, ProgramIndex};
-use crate::base::{Draw, SimTime};
+use crate::base::SimTime;
 use crate::guest::scratch::remove_folder;
 use crate::guest::wire::{
     ALL_FILES, Entry, Errno, FileRequest, Identity, MEMORY_DEVICE, OWN_DEVICE, Reply,
 };
 
-const MODE_OF_FOLDER: u32 = FOLDER << 12 | 0o755;
+pub(super) const MODE_OF_FOLDER: u32 = FOLDER << 12 | 0o755;
+/// A commit can sync a few files in turn, such as a journal and a database.
+const RECENT_SYNCS: usize = 4;
 
 pub(in crate::guest) struct Disk {
     pub(super) files: FileSystem,
@@ -30,6 +29,8 @@ pub(in crate::guest) struct Disk {
     pub(in crate::guest) is_full: bool,
     pub(super) mappings: Mappings,
     pub(super) syncs: Syncs,
+    /// The files of the last syncs that had data to write, the latest first.
+    recently_synced: VecDeque<FileId>,
     pub(in crate::guest) events: Vec<DiskEvent>,
 }
 
@@ -37,6 +38,8 @@ pub(in crate::guest) struct Disk {
 pub(crate) enum DiskEvent {
     /// The owner of the host must end the syncs in the order of these events.
     Sync(String),
+    /// Follows the `Sync` of a changed file that no recent sync had.
+    RareSync,
     NoSpace(String),
     Created,
     Renamed,
@@ -52,6 +55,7 @@ impl Disk {
             is_full: false,
             mappings: Mappings::default(),
             syncs: Syncs::default(),
+            recently_synced: VecDeque::new(),
             events: Vec::new(),
         };
 
@@ -240,21 +244,11 @@ impl Disk {
         Ok(())
     }
 
-    /// Replaces the real files by those that have survived. No program may run.
-    pub(in crate::guest) fn crash(
-        &mut self,
-        folder: &mut OwnFolder,
-        draws: &mut impl Draw,
-    ) -> io::Result<Vec<Loss>> {
-        for (path, id) in self.list_paths(folder.path()) {
-            let file = self.files.files.entry(id).or_default();
-            file.mode = identify(&fs::symlink_metadata(&path)?).1;
-        }
-
-        let losses = self.files.crash(draws);
-        self.syncs.forget_failures();
-        self.restore(folder)?;
-        Ok(losses)
+    /// The file of the latest sync is usually the log of the server.
+    pub(in crate::guest) fn has_unsynced_log(&self) -> bool {
+        let log = self.recently_synced.front();
+        let log = log.and_then(|id| self.files.files.get(id));
+        log.is_some_and(|file| !file.unsynced.is_empty())
     }
 
     /// Lists the regular files, each with its path within the host's folder and its real path.
@@ -383,6 +377,17 @@ impl Disk {
         };
 
         self.events.push(DiskEvent::Sync(path.to_owned()));
+
+        if let SyncScope::File(id) | SyncScope::Data(id) = scope
+            && !self.files.files[&id].unsynced.is_empty()
+        {
+            if !self.recently_synced.contains(&id) {
+                self.events.push(DiskEvent::RareSync);
+            }
+            self.recently_synced.push_front(id);
+            self.recently_synced.truncate(RECENT_SYNCS);
+        }
+
         self.syncs.begin(program, scope, self.files.last_change)
     }
 
@@ -433,45 +438,5 @@ impl Disk {
         }
 
         paths.split_off(self.roots.len())
-    }
-
-    fn restore(&mut self, folder: &mut OwnFolder) -> io::Result<()> {
-        for id in &self.roots {
-            let path = folder.path().join(&self.files.files[id].path);
-            remove_folder(&path)?;
-            fs::create_dir(&path)?;
-            set_mode(&path, MODE_OF_FOLDER)?;
-            folder.replace(&path, *id)?;
-        }
-
-        let paths = self.list_paths(folder.path());
-        let mut restored: BTreeMap<FileId, &Path> = BTreeMap::new();
-
-        for (path, id) in &paths {
-            let file = self.files.files.entry(*id).or_default();
-            let relative = path.strip_prefix(folder.path()).unwrap_or(path);
-            file.path = relative.to_string_lossy().into_owned();
-
-            match (restored.insert(*id, path), file.mode >> 12) {
-                (Some(other), _) => fs::hard_link(other, path)?,
-                (None, FOLDER) => fs::create_dir(path)?,
-                (None, LINK) => symlink(convert_name(&file.link), path)?,
-                (None, REGULAR) => write_content(path, &file.stored)?,
-                (None, _) => make_node(path, file.mode)?,
-            }
-            folder.replace(path, *id)?;
-        }
-
-        // A folder can be read-only.
-        for (path, id) in paths.iter().rev() {
-            let mode = self.files.files[id].mode;
-            if mode >> 12 != LINK {
-                set_mode(path, mode)?;
-            }
-        }
-
-        let is_kept = |id: &FileId| restored.contains_key(id) || self.roots.contains(id);
-        self.files.files.retain(|id, _| is_kept(id));
-        Ok(())
     }
 }

@@ -4,7 +4,8 @@
 //! * `folder` has the inodes, and `real_files` the files that stand for them. `file_system` knows what
 //!   is durable, with the `content` and the `blocks` of each file, and `crash` decides about the rest.
 //!   `mappings` lists the files that change without a call. `disk` connects them with the `syncs`.
-//!   `damage` changes synced files, and `image` copies a whole disk.
+//!   `restore` applies a crash to the real files, `damage` changes synced files, and
+//!   `image` copies a whole disk.
 //! * `sockets` has the calls of TCP, `connection` the protocol, and `segment` its messages. `datagrams`
 //!   has UDP, and the sockets of `netlink`. `socket_table` lists them for `/proc`.
 //! * `sdk_output` collects the assertions of programs.
@@ -27,6 +28,7 @@ mod netlink;
 mod options;
 mod processes;
 mod real_files;
+mod restore;
 mod sdk_output;
 mod segment;
 mod services;
@@ -212,6 +214,18 @@ impl Kernel {
 
     pub(super) fn inform(&mut self, program: ProgramIndex) {
         self.uninformed.insert(program);
+    }
+
+    /// Returns the id of the killed process, or `None` if the program has no child.
+    pub(super) fn kill_youngest_child(&mut self, program: ProgramIndex) -> Option<u32> {
+        let id = self.processes.kill_youngest_child(program)?;
+        self.inform(program);
+        Some(id)
+    }
+
+    /// Returns the programs that have started a child since the last call.
+    pub(super) fn take_forking_programs(&mut self) -> BTreeSet<ProgramIndex> {
+        std::mem::take(&mut self.processes.forking)
     }
 
     pub(super) fn is_listening(&self, program: ProgramIndex) -> bool {

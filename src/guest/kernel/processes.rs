@@ -1,6 +1,6 @@
 //! The processes of a host, as far as its programs must know each other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::ProgramIndex;
 use crate::guest::wire::{Errno, Neighbour, Signal};
@@ -13,6 +13,8 @@ pub(super) struct Processes {
     signals: BTreeMap<ProgramIndex, Vec<(i32, Signal)>>,
     /// Numbers the attempts to take a lock.
     attempts: u64,
+    /// The programs with a new child.
+    pub(super) forking: BTreeSet<ProgramIndex>,
 }
 
 struct Process {
@@ -37,7 +39,29 @@ impl Processes {
             ids,
             lock_wait: None,
         };
-        self.all.insert(ids.real_id, process);
+
+        let is_new = self.all.insert(ids.real_id, process).is_none();
+        if is_new && self.list_real_ids(program).len() > 1 {
+            self.forking.insert(program);
+        }
+    }
+
+    /// Spares the oldest process, which is the server itself even if it has become a daemon.
+    pub(super) fn kill_youngest_child(&mut self, program: ProgramIndex) -> Option<u32> {
+        const SIGKILL: i32 = 9;
+
+        let own = self.all.values().filter(|one| one.program == program);
+        let mut ids = BTreeSet::from_iter(own.map(|one| one.ids.id));
+        ids.pop_first();
+        let id = ids.pop_last()?;
+
+        let signal = Signal {
+            number: SIGKILL,
+            ..Signal::default()
+        };
+        let signals = self.signals.entry(program).or_default();
+        signals.push((id.cast_signed(), signal));
+        Some(id)
     }
 
     /// Fails if the wait has closed a cycle. Each other wait must have had an attempt since this one began,

@@ -30,6 +30,8 @@ pub(in crate::protocols) const TIMEOUT: ClientTimer = ClientTimer(1);
 const COMMIT: &str = "commit_offsets";
 /// The pause after a final poll that returned nothing.
 const FINAL_POLL_PAUSE: SimDuration = SimDuration::from_ms(100);
+/// The pause after a failed final read of a real server.
+const FINAL_READ_PAUSE: SimDuration = SimDuration::from_ms(500);
 /// The interval at which a client looks whether all nodes are set up.
 const SETUP_PAUSE: SimDuration = SimDuration::from_ms(25);
 
@@ -44,6 +46,9 @@ pub(in crate::protocols) struct ClientPool {
     pace: Pace,
     end_of_workload: SimTime,
     final_reads: SimTime,
+    /// A real server that still recovers refuses a read at once. Its clients then go on for as long as
+    /// their attempts could have taken.
+    pub(in crate::protocols) awaits_recovery: bool,
 
     generator: Generator,
     /// In `kafka`, the highest offset of each key that a node has acknowledged.
@@ -117,6 +122,7 @@ impl ClientPool {
             pace,
             end_of_workload,
             final_reads: recovery_start + config.recovery,
+            awaits_recovery: false,
             generator: Generator::new(config, nodes, clients.clients, clients.keys),
             acknowledged: Offsets::new(),
             finished_clients: 0,
@@ -127,6 +133,11 @@ impl ClientPool {
     /// Without clients, only the duration ends a run.
     pub(super) fn is_complete(&self) -> bool {
         self.clients > 0 && self.finished_clients == self.clients
+    }
+
+    fn has_time_for_final_read(&self, now: SimTime) -> bool {
+        let end = self.final_reads + self.timeout * MaelstromConfig::FINAL_READ_ATTEMPTS;
+        self.awaits_recovery && now + FINAL_READ_PAUSE < end
     }
 
     fn find_node_of(&self, client: ClientId) -> NodeId {
@@ -327,6 +338,11 @@ impl MaelstromClient {
 
     /// A queue or a watch is read until nothing is left.
     fn repeat_final_read(&mut self, has_succeeded: bool, has_progress: bool, ctx: &mut Context) {
+        if !has_succeeded && self.pool.borrow().has_time_for_final_read(ctx.now()) {
+            self.phase = Phase::Recovery;
+            return ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
+        }
+
         self.final_reads += u64::from(!has_succeeded);
 
         if (has_succeeded && !has_progress)

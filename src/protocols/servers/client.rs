@@ -292,6 +292,7 @@ impl ServerClient {
             | HostEvent::Listens(_)
             | HostEvent::Abandons(_)
             | HostEvent::Serves(_)
+            | HostEvent::Forks(_)
             | HostEvent::Note(_)
             | HostEvent::Damage(_) => {}
         }

@@ -4,11 +4,11 @@ use std::fmt;
 
 use crate::base::keys::{AdminArguments, AdminCommand};
 use crate::base::{NodeId, SimDuration};
+use crate::guest::{BLOCK_CLIENTS, KILL_CHILD};
 use crate::process::Payload;
 
 const KILL_PROCESS: &str = "kill-process";
 const PAUSE_PROCESS: &str = "pause-process";
-const BLOCK_CLIENTS: &str = "block-clients";
 
 pub(super) const BUILT_IN: &[AdminCommand] = &[
     AdminCommand {
@@ -35,6 +35,14 @@ pub(super) const BUILT_IN: &[AdminCommand] = &[
         changes_members: false,
         needs: "",
     },
+    AdminCommand {
+        name: KILL_CHILD,
+        doc: "Kills the youngest child process of the command at this position of `processes`, as \
+              Linux does when the memory runs out. If the server then exits, it starts again.",
+        nodes: AdminArguments::Numbers(&["POSITION"]),
+        changes_members: false,
+        needs: "",
+    },
 ];
 
 #[derive(Clone, Hash)]
@@ -51,6 +59,7 @@ pub(super) enum Action {
         peer: Option<NodeId>,
     },
     KillProcess(ProcessFault),
+    KillChild(ProcessFault),
     PauseProcess(ProcessFault),
     BlockClients(Option<SimDuration>),
 }
@@ -78,6 +87,7 @@ impl Command {
 
         let action = match name {
             KILL_PROCESS => Action::KillProcess(of_process),
+            KILL_CHILD => Action::KillChild(of_process),
             PAUSE_PROCESS => Action::PauseProcess(of_process),
             BLOCK_CLIENTS => Action::BlockClients(read_time(0)),
             _ => Action::Run {

@@ -33,6 +33,8 @@ pub(super) struct Conditions {
     pub(super) memory_bytes: Option<u64>,
     /// The key `liveness.after`.
     pub(super) end_of_faults: SimTime,
+    /// True with `liveness.core`.
+    pub(super) may_keep_faults: bool,
 }
 
 pub(super) struct Deployment {

@@ -3,7 +3,7 @@
 //! * `protocol` prepares the disks, starts the cluster, and then makes the run.
 //! * `node` connects a [`Host`](crate::guest::Host) to the simulator, and supervises its processes.
 //!   `templates` turns the settings into its commands and files. `tasks` runs its steps and its
-//!   `commands`, and `moments` names the times at which faults matter most.
+//!   `commands`.
 //! * `client` runs the user's client program on a host of its own, and gives it the requests of
 //!   the workload.
 //! * `assertions` reads what programs assert about themselves.
@@ -13,7 +13,6 @@ mod assertions;
 mod client;
 mod commands;
 mod deployment;
-mod moments;
 mod node;
 mod protocol;
 mod tasks;

@@ -10,12 +10,15 @@ use std::rc::Rc;
 
 use super::commands::Command;
 use super::deployment::{Conduct, Deployment, Machine, Phase, refuse_after};
-use super::moments::{ANSWERS, CREATES, LEADS, RECOVERS, RENAMES, SYNCED, SYNCS};
 use super::tasks::Tasks;
 use super::templates::{HostPlan, ProcessPlan};
 use crate::base::keys::Moment;
 use crate::base::{Address, ClientId, Damaged, Draw, NodeId, SimDuration, SimTime};
 use crate::faults::choose_item;
+use crate::guest::moments::{
+    ANSWERS, ANSWERS_UNSYNCED, CREATES, FORKS, LEADS, RECOVERS, RENAMES, SYNCED, SYNCS,
+    SYNCS_RARE_FILE,
+};
 use crate::guest::{
     DiskEvent, End, GuestFailure, Host, HostEvent, HostTime, Output, Segment, ServerConfig,
     SyncOutcome,
@@ -36,8 +39,12 @@ const FIRST_UPTIME: [SimDuration; 2] =
     [SimDuration::from_secs(3_600), SimDuration::from_secs(7_200)];
 const UPTIME_AFTER_CRASH: [SimDuration; 2] =
     [SimDuration::from_secs(20), SimDuration::from_secs(40)];
-/// A server may stop at an error of its disk. Its supervisor then waits this long.
-const RESTART_AFTER_DISK_ERROR: SimDuration = SimDuration::from_secs(1);
+/// The supervisor of a server that had the right to stop waits this long.
+const RESTART_AFTER_ERROR: SimDuration = SimDuration::from_secs(1);
+/// systemd gives up after as many starts. A server can also exit until its peers are up, so the
+/// failures must go on for some time.
+const MAX_FAILED_STARTS: u32 = 5;
+const MIN_TIME_OF_FAILED_STARTS: SimDuration = SimDuration::from_secs(10);
 
 pub(super) struct NodeConfig {
     pub(super) servers: Rc<ServerConfig>,
@@ -64,7 +71,10 @@ pub(super) struct ServerNode {
     is_first_start: bool,
     /// True from a restart until the first data for a client.
     pub(super) is_recovering: bool,
-    has_disk_error: bool,
+    /// True after an error of the disk or the kill of a child. A server may then exit.
+    pub(super) may_stop: bool,
+    /// The number of failures since the end of all faults and the last answer, and the time of the first.
+    failed_starts: Option<(u32, SimTime)>,
     pub(super) is_stopping: bool,
 }
 
@@ -140,7 +150,8 @@ impl Process for ServerNode {
             reported_term: None,
             is_first_start: boot.kind == BootKind::First,
             is_recovering: boot.kind != BootKind::First,
-            has_disk_error: false,
+            may_stop: false,
+            failed_starts: None,
             is_stopping: false,
         };
 
@@ -187,7 +198,7 @@ impl Process for ServerNode {
             _ => SyncOutcome::Durable,
         };
 
-        self.has_disk_error |= outcome == SyncOutcome::Failed;
+        self.may_stop |= outcome == SyncOutcome::Failed;
         self.run(ctx, |_, host, _| host.end_sync(outcome));
         ctx.report_moment(&SYNCED, None);
     }
@@ -357,7 +368,7 @@ impl ServerNode {
         }
 
         // A server may refuse to start with damaged files.
-        self.has_disk_error = corrupt > 0;
+        self.may_stop = corrupt > 0;
 
         host.set_time(time, false);
         if is_new {
@@ -467,15 +478,15 @@ impl ServerNode {
                 let has_done_its_job = is_script && end == Some(End::Exit(0));
                 self.handle_end(index, failure, has_done_its_job, machine, ctx);
             }
-            HostEvent::Serves(index) if self.is_task(index) => {}
+            HostEvent::Serves(index) | HostEvent::Forks(index) if self.is_task(index) => {}
+            HostEvent::Forks(_) => ctx.report_moment(&FORKS, None),
             HostEvent::Serves(index) => self.find_conduct(index, machine).is_server = true,
             HostEvent::Listens(address) => {
                 log(format!("a process listens on {address}"), ctx);
                 self.report_step_of_recovery(ctx);
             }
             HostEvent::Abandons(port) => {
-                machine.may_have_stopped =
-                    self.has_disk_error || self.config.restart_after.is_some();
+                machine.may_have_stopped = self.may_stop || self.config.restart_after.is_some();
                 let text = format!("the process that has listened on the port {port} has ended");
                 log(text, ctx);
             }
@@ -507,7 +518,12 @@ impl ServerNode {
 
             if is_answer {
                 self.is_recovering = false;
+                self.failed_starts = None;
                 ctx.report_moment(&ANSWERS, None);
+
+                if machine.host.as_ref().is_some_and(Host::has_unsynced_log) {
+                    ctx.report_moment(&ANSWERS_UNSYNCED, None);
+                }
             }
         }
     }
@@ -543,10 +559,11 @@ impl ServerNode {
                 self.records.push_back(true);
                 self.report_change_of_files(&SYNCS, ctx);
             }
+            DiskEvent::RareSync => ctx.report_moment(&SYNCS_RARE_FILE, None),
             DiskEvent::Created => self.report_change_of_files(&CREATES, ctx),
             DiskEvent::Renamed => self.report_change_of_files(&RENAMES, ctx),
             DiskEvent::NoSpace(path) => {
-                self.has_disk_error = true;
+                self.may_stop = true;
                 ctx.observe(Observation::Reported(format!("has no space for `{path}`")));
 
                 if ctx.inspect_machine().is_disk_full {
@@ -620,12 +637,19 @@ impl ServerNode {
         let GuestFailure::Ended(how) = &failure else {
             return fail(failure, ctx);
         };
-        let after_disk_error = self.has_disk_error.then_some(RESTART_AFTER_DISK_ERROR);
+        let after_error = self.may_stop.then_some(RESTART_AFTER_ERROR);
         let is_removed = self.deployment.removed.borrow().contains(&self.id);
         let now = self.read_time(machine, ctx).steady;
+
+        let has_excuse = self.may_stop || self.is_stopping || is_removed || has_done_its_job;
+        if !has_excuse && let Some(count) = self.count_hopeless_starts(ctx) {
+            let how = format!("{how} in each of {count} starts after the last fault");
+            return fail(GuestFailure::Ended(how), ctx);
+        }
+
         let mut account = self.deployment.account.borrow_mut();
 
-        match self.config.restart_after.or(after_disk_error) {
+        match self.config.restart_after.or(after_error) {
             _ if self.is_stopping || has_done_its_job => {}
             Some(delay) => {
                 self.starts.insert(index, now + delay);
@@ -644,6 +668,21 @@ impl ServerNode {
         }
 
         log(format!("`{name}` {how}"), ctx);
+    }
+
+    /// A process has failed. Returns the number of failures once further starts are of no use.
+    fn count_hopeless_starts(&mut self, ctx: &Context<Self>) -> Option<u32> {
+        let now = ctx.inspect_machine().simulated_time;
+        let conditions = &self.deployment.conditions;
+        let is_run = self.deployment.phase.get() == Phase::Run;
+        if !is_run || now < conditions.end_of_faults || conditions.may_keep_faults {
+            return None;
+        }
+
+        let (count, first) = self.failed_starts.get_or_insert((0, now));
+        *count += 1;
+        (*count >= MAX_FAILED_STARTS && now.since(*first) >= MIN_TIME_OF_FAILED_STARTS)
+            .then_some(*count)
     }
 
     /// The processes of a host share its log.

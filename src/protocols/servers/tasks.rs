@@ -91,6 +91,7 @@ impl ServerNode {
             let result = match command.action {
                 Action::Run { name, peer } => node.run_command_of_operator(name, peer, host, ctx),
                 Action::KillProcess(fault) => node.kill_process(fault, host, ctx),
+                Action::KillChild(fault) => node.kill_child(fault, host, ctx),
                 Action::PauseProcess(fault) => node.pause_process(fault, host, ctx),
                 Action::BlockClients(lasts) => {
                     let lasts = node.choose_duration(lasts, ctx);
@@ -233,6 +234,23 @@ impl ServerNode {
         host.kill(index);
         self.starts.insert(index, host.read_steady_clock() + lasts);
         self.is_recovering = true;
+        Ok(())
+    }
+
+    fn kill_child(
+        &mut self,
+        fault: ProcessFault,
+        host: &mut Host,
+        ctx: &mut Context<Self>,
+    ) -> Result<(), &'static str> {
+        let index = self.choose_process(fault, host, ctx)?;
+        let child = host
+            .kill_youngest_child(index)
+            .ok_or("the process has no child")?;
+
+        let name = &self.plan.processes[index].name;
+        log(format!("the child {child} of `{name}` is killed"), ctx);
+        self.may_stop = true;
         Ok(())
     }
 

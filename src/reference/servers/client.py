@@ -1,14 +1,10 @@
 #!/usr/bin/python3
-"""The calls of the driver for the workload `lin-kv`. atropos_client.py lists the other workloads."""
+"""The calls of the driver for the workload `g-set`. atropos_client.py lists the other workloads."""
 
 from typing import Any
 
 import redis
 from atropos_client import serve
-
-CAS = """if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end
-redis.call('SET', KEYS[1], ARGV[2])
-return 1"""
 
 
 class Client:
@@ -17,15 +13,11 @@ class Client:
         self.server: Any = redis.Redis(host, socket_timeout=1, retry=None)
         self.server.ping()
 
-    def read(self, key: int) -> int | None:
-        value = self.server.get(key)
-        return None if value is None else int(value)
+    def add(self, element: int) -> None:
+        self.server.sadd("set", element)
 
-    def write(self, key: int, value: int) -> None:
-        self.server.set(key, value)
-
-    def cas(self, key: int, old: int, new: int) -> bool:
-        return bool(self.server.eval(CAS, 1, key, old, new))
+    def read(self) -> list[int]:
+        return [int(element) for element in self.server.smembers("set")]
 
 
 serve(Client)

@@ -5,10 +5,12 @@
 //! * `layouts` has the draws that change the nodes, which the reader decodes in advance.
 //! * `selection` draws the settings of one seed.
 //! * `seed` adds the faults that these settings tolerate.
-//! * `servers` fits these faults to the promises and the pace of real servers.
+//! * `servers` fits these faults to the promises and the pace of real servers, and `episodes` has
+//!   their own themes.
 
 mod declared;
 mod derived;
+mod episodes;
 mod layouts;
 mod seed;
 mod selection;

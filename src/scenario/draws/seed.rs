@@ -79,7 +79,7 @@ impl Scenario {
             .clients
             .add_missing(&selection.list_drawn(Table::Clients));
         if self.servers().is_some() {
-            self.fit_seed_to_servers(&mut settings, random);
+            self.fit_seed_to_servers(seed, &swarm, &mut settings, random);
         }
 
         Some(DrawnSeed {

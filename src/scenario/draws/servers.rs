@@ -7,16 +7,18 @@
 use std::sync::Arc;
 
 use super::FIRST_VERSION;
+use super::episodes::{Episode, Episodes};
 use crate::base::keys::{Moment, MomentCondition, SettingValue, Settings, Target};
-use crate::base::{Draw, Latency, Probability, RandomStream, SimDuration, SimTime};
+use crate::base::{Draw, Latency, Probability, RandomStream, Seed, SimDuration, SimTime};
 use crate::faults::choose_item;
 use crate::faults::swarm::{GeneratedSettings, Swarm};
-use crate::guest::{ServerConfig, Tolerance};
+use crate::guest::moments::{LEADS, SYNCS};
+use crate::guest::{KILL_CHILD, ServerConfig, Tolerance};
 use crate::scenario::Scenario;
 use crate::scenario::effects::CRASHES;
 use crate::scenario::servers::VARIABLES;
 
-type FaultTable = (&'static str, Settings);
+pub(super) type FaultTable = (&'static str, Settings);
 
 /// A seed multiplies the durations and intervals of its faults by one of these.
 const STRETCHES: [u64; 4] = [1, 3, 3, 8];
@@ -33,11 +35,20 @@ const MAX_CRASHES_OF_LOOP: u64 = 3;
 const MAX_OCCURRENCES: u64 = 3;
 
 /// Versions 1 and 2 of the search know only these moments.
-const FIRST_MOMENTS: [&str; 2] = [LEADS, "syncs"];
-const LEADS: &str = "leads";
+const FIRST_MOMENTS: [&str; 2] = [LEADS.name, SYNCS.name];
 
 /// Clients go on for this time after the faults of a seed have ended early.
 const LAST_WORKLOAD: SimDuration = SimDuration::from_secs(1);
+
+/// What a seed with bursts tests.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Aim {
+    /// The theme that a built-in protocol would get.
+    Replication,
+    Files(Episode),
+    /// Clients race for a few new keys, and no fault slows them down.
+    Contention,
+}
 
 /// Leaves the faults that the scenario permits. `own` is `[servers]`.
 pub(in crate::scenario) fn keep_to_contract(swarm: &mut Swarm, own: &Settings) {
@@ -53,8 +64,13 @@ pub(in crate::scenario) fn keep_to_contract(swarm: &mut Swarm, own: &Settings) {
         return;
     }
 
+    if !config.has_tolerance(Tolerance::KilledChildren) {
+        let names = swarm.commands.iter().map(|command| command.name.to_owned());
+        swarm.random_commands = Some(names.filter(|name| name != KILL_CHILD).collect());
+    }
+
     // Only some clients report the leader, and the first moments get most faults.
-    if swarm.moments.first() == Some(&LEADS) {
+    if swarm.moments.first() == Some(&LEADS.name) {
         let half = swarm.moments.len().div_ceil(2);
         swarm.moments[..half].rotate_left(1);
     }
@@ -75,14 +91,13 @@ pub(in crate::scenario) fn keep_to_contract(swarm: &mut Swarm, own: &Settings) {
 impl Scenario {
     pub(super) fn fit_seed_to_servers(
         &self,
+        seed: Seed,
+        swarm: &Swarm,
         drawn: &mut GeneratedSettings,
         random: &mut RandomStream,
     ) {
         let config = ServerConfig::from_settings(&self.protocol_settings);
-        if !config
-            .list_tolerances()
-            .any(|one| one == Tolerance::ClockFaults)
-        {
+        if !config.has_tolerance(Tolerance::ClockFaults) {
             drawn.clock = Settings::default();
         }
 
@@ -92,26 +107,139 @@ impl Scenario {
             .clients
             .select_values(self.list_drawn_keys_of_clients());
 
-        let varies_protocol = (self.swarm.iter()).any(|swarm| swarm.settings.varies_protocol);
         if let Some(variables) = self
             .protocol_settings
             .table(VARIABLES)
-            .filter(|_| varies_protocol)
+            .filter(|_| swarm.settings.varies_protocol)
         {
             let chosen = SettingValue::Table(choose_variables(&variables, random));
             drawn.protocol.insert_setting(VARIABLES, chosen);
         }
 
+        let end = match self.liveness.healing {
+            Some(healing) => swarm.find_end_of_faults(seed, healing.at),
+            None => SimTime::ZERO + self.duration,
+        };
+        self.fit_pace_of_faults(drawn, end, random);
+
+        if swarm.selects_bursts(seed) {
+            self.aim_seed(swarm, &config, drawn, end, random);
+        }
+    }
+
+    fn fit_pace_of_faults(
+        &self,
+        drawn: &mut GeneratedSettings,
+        end: SimTime,
+        random: &mut RandomStream,
+    ) {
         let stretch = choose_item(random, &STRETCHES).unwrap_or(1);
         let trusts_reports = self.nodes > 1 && random.below(2) == 0;
+
         for (kind, table) in &mut drawn.faults {
             replace_unknown_targets(table, trusts_reports);
             slow_down(kind, table, stretch);
         }
-
-        let healing = self.liveness.healing.map(|healing| healing.at);
-        let end = healing.unwrap_or(SimTime::ZERO + self.duration);
         drawn.faults = limit_faults_at_moments(&drawn.faults, end, random);
+    }
+
+    fn aim_seed(
+        &self,
+        swarm: &Swarm,
+        config: &ServerConfig,
+        drawn: &mut GeneratedSettings,
+        end: SimTime,
+        random: &mut RandomStream,
+    ) {
+        let aim = self.choose_aim(swarm, random);
+        if aim == Aim::Contention {
+            return self.raise_contention(swarm, drawn, random);
+        }
+
+        let mut commands = Vec::from_iter(config.commands.0.iter().map(|(name, _)| *name));
+        commands.retain(|name| config.removals.iter().all(|removal| removal != name));
+
+        let wants_power_cut =
+            aim == Aim::Files(Episode::FailingMaintenance) || random.below(3) == 0;
+        let mut episodes = Episodes {
+            swarm,
+            commands,
+            end: end.since(SimTime::ZERO),
+            random,
+            faults: Vec::new(),
+        };
+
+        if let Aim::Files(episode) = aim {
+            episodes.add(episode);
+        }
+        if episodes.faults.is_empty() {
+            episodes.faults = std::mem::take(&mut drawn.faults);
+        }
+        if wants_power_cut && self.max_down.is_none_or(|max| max >= self.nodes) {
+            episodes.add_last_power_cut();
+        }
+        drawn.faults = episodes.faults;
+    }
+
+    fn choose_aim(&self, swarm: &Swarm, random: &mut RandomStream) -> Aim {
+        let weight_of_contention = match self.maelstrom() {
+            _ if !swarm.settings.varies_clients || self.clients.open.is_some() => 0,
+            Some(config) if config.workload.has_steps() => 5,
+            // Each read of a set returns all its elements.
+            Some(config) if config.workload.has_final_reads() => 0,
+            _ => 1,
+        };
+
+        let weighted = [
+            (if self.nodes > 1 { 8 } else { 1 }, Aim::Replication),
+            (3, Aim::Files(Episode::InterruptedWrite)),
+            (2, Aim::Files(Episode::InterruptedMaintenance)),
+            (3, Aim::Files(Episode::FailingMaintenance)),
+            (2, Aim::Files(Episode::RepeatedCommand)),
+            (
+                if self.nodes > 1 { 6 } else { 2 },
+                Aim::Files(Episode::InterruptedRecovery),
+            ),
+            (weight_of_contention, Aim::Contention),
+        ];
+        let aims = weighted.map(|(weight, aim)| vec![aim; weight]).concat();
+        choose_item(random, &aims).expect("some weights are positive")
+    }
+
+    fn raise_contention(
+        &self,
+        swarm: &Swarm,
+        drawn: &mut GeneratedSettings,
+        random: &mut RandomStream,
+    ) {
+        drawn.faults.clear();
+        drawn.disk = Settings::default();
+
+        // With a long tail, whole transactions fit between two steps of another one.
+        let median = self
+            .network
+            .links
+            .latency
+            .median()
+            .max(SimDuration::from_ms(1));
+        let latency = Latency::Lognormal { median, sigma: 1.5 };
+        if self.network.topology.is_none() {
+            drawn
+                .network
+                .insert_setting("latency", SettingValue::Latency(latency));
+        }
+        drawn
+            .clients
+            .insert_setting("think", SettingValue::Latency(median.into()));
+
+        // The first write of a key is an insert, which takes other locks than an update.
+        let has_steps = self
+            .maelstrom()
+            .is_some_and(|config| config.workload.has_steps());
+        if has_steps && swarm.settings.varies_protocol {
+            let writes = SettingValue::Count(random.between(2, 6));
+            drawn.protocol.insert_setting("writes_per_key", writes);
+        }
     }
 
     /// The operations of real servers are expensive, and find little without faults.

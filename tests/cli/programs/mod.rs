@@ -16,6 +16,7 @@ mod omissions;
 mod real_processes;
 mod send_buffers;
 mod server_commands;
+mod server_restarts;
 mod server_search;
 mod server_workloads;
 mod servers;

@@ -138,3 +138,26 @@ fn paused_process_and_blocked_clients_get_no_answers() {
         assert_eq!(has_gap, stops_clock, "{command}: {ticks:?}");
     }
 }
+
+#[test]
+fn kill_of_a_child_hits_the_youngest_one() {
+    let script = "sh -c '{{ bin }} serve & sleep 50; echo status $?; wait'";
+    let folder = create_ready_store(
+        1,
+        &format!("processes = [\"{script}\"]"),
+        &send("kill-child", 0),
+    );
+
+    assert_eq!(read_longest_outage_ms(&folder), 0.0);
+    assert_eq!(find_times(&folder, "0x0/n0", "status 137").len(), 1);
+}
+
+#[test]
+fn server_may_exit_after_the_kill_of_its_child() {
+    let wrapper = "processes = [\"sh -c '{{ bin }} serve; exit 1'\"]";
+    for (processes, warning) in [(wrapper, "was started again"), (SERVE, "has no child")] {
+        let folder = create_ready_store(1, processes, &send("kill-child", 0));
+        let error = folder.atropos("run test.toml").with(0).err;
+        assert!(error.contains(warning), "{error}");
+    }
+}

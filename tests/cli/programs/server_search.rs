@@ -71,7 +71,16 @@ fn search_draws_commands_variables_moments_and_threads() {
         draw_seeds("commands.compact = 'true {{ sync }}'\nvariables.sync = ['always', 5]").concat();
 
     let moments = [
-        "leads", "syncs", "synced", "answers", "renames", "creates", "recovers",
+        "leads",
+        "syncs",
+        "synced",
+        "answers",
+        "renames",
+        "creates",
+        "recovers",
+        "answers-unsynced",
+        "syncs-rare-file",
+        "forks",
     ];
     let commands = ["compact", "kill-process", "pause-process", "block-clients"];
     let others = [
@@ -86,6 +95,40 @@ fn search_draws_commands_variables_moments_and_threads() {
     for text in [&moments[..], &commands, &others.map(str::to_owned)].concat() {
         assert!(all.contains(&text), "no seed has `{text}`");
     }
+}
+
+#[test]
+fn only_a_promise_lets_the_search_kill_children() {
+    for (promise, kills) in [("", false), ("tolerates = ['killed-children']", true)] {
+        assert_eq!(draw_seeds(promise).concat().contains("kill-child"), kills);
+    }
+}
+
+#[test]
+fn last_power_cut_respects_max_down() {
+    let has_cut = |seed: &String| {
+        let mut tables = seed.split("[[faults]]");
+        tables.any(|one| one.starts_with("\nat = ") && one.contains("target = \"all\""))
+    };
+
+    assert!(draw_seeds("").iter().any(has_cut));
+    assert!(!draw_seeds("[swarm]\nmax_down = 2").iter().any(has_cut));
+}
+
+#[test]
+fn episodes_have_only_the_kinds_of_the_scenario() {
+    let all = draw_seeds("commands.compact = 'true'\n[swarm]\nkinds = ['crash']").concat();
+    let kinds = BTreeSet::from_iter(all.lines().filter(|line| line.starts_with("kind = ")));
+    assert_eq!(kinds, ["kind = \"crash\"", "kind = \"restart\""].into());
+}
+
+#[test]
+fn some_seeds_of_transactions_race_without_faults() {
+    let mut seeds = draw_seeds("workload = 'txn-list-append'");
+    seeds.retain(|seed| seed.contains("writes_per_key"));
+
+    assert!(seeds.len() > 20, "{}", seeds.len());
+    assert!(seeds.iter().all(|seed| !seed.contains("[[faults]]")));
 }
 
 fn create_search() -> Folder {
@@ -111,6 +154,100 @@ fn search_finds_the_setting_that_loses_writes() {
         assert!(folder.read(file).contains("mode = \"no-sync\""), "{file}");
     }
     folder.atropos(&format!("run {}", failures[0])).with(1);
+}
+
+#[test]
+fn search_finds_an_answer_just_before_its_sync() {
+    let late = "--set servers.variables.mode=late-sync";
+    create_search()
+        .atropos(&format!(
+            "sweep test.toml --seeds 0..60 --max-failures 1 {late}"
+        ))
+        .with(1);
+}
+
+#[test]
+fn shrink_keeps_only_the_crash_at_its_moment() {
+    let faults = [
+        describe_fault("pause", "target = 0; every = '90ms'; for = '5ms'"),
+        describe_fault("kill", "target = 0; for = '1ms'; when = 'renames'"),
+        describe_fault(
+            "crash",
+            "target = 0; for = '1ms'; when = 'answers-unsynced'",
+        ),
+    ];
+    let processes = "processes = ['{{ bin }} serve late-sync']";
+    let folder = create_ready_store(1, processes, &faults.concat());
+
+    let report = parse_results(
+        &folder
+            .atropos("shrink test.toml --effort 15 --json")
+            .with(0),
+    );
+    assert!(report["original"]["faults"].as_u64() > Some(10), "{report}");
+    assert_eq!(report["shrunk"]["faults"], 1, "{report}");
+    assert_eq!(report["explicit_faults"], true, "{report}");
+
+    let text = folder.read("results/test/shrunk-0x0/scenario.toml");
+    assert_eq!(text.matches("[[faults]]").count(), 1, "{text}");
+    assert!(
+        text.contains("the crash of n0 at the first moment `answers-unsynced`"),
+        "{text}"
+    );
+}
+
+#[test]
+fn moments_follow_what_the_server_does() {
+    for (moment, mode, script, occurs) in [
+        ("answers-unsynced", "late-sync", "", true),
+        ("answers-unsynced", "", "", false),
+        ("syncs-rare-file", "", "echo >a; sync a", true),
+        ("syncs-rare-file", "", ": >a; sync a .", false),
+        ("forks", "", "sleep 0.1; :", true),
+        ("forks", "", "", false),
+    ] {
+        let processes =
+            format!("processes = ['{{{{ bin }}}} serve {mode}', \"sh -c 'sleep 0.7; {script}'\"]");
+        let keys = format!(
+            "target = 0; for = '1ms'; when = {{ moment = '{moment}', since = '400ms', nth = 1 }}"
+        );
+        let folder = create_ready_store(1, &processes, &describe_fault("kill", &keys));
+
+        let results = parse_results(&folder.atropos("run test.toml --json"));
+        assert_eq!(
+            results["faults"]["crashes"],
+            u64::from(occurs),
+            "{moment}: {script}"
+        );
+    }
+}
+
+#[test]
+fn explanation_prefers_the_lines_of_the_answering_host() {
+    let lines = "for a in a b c d e f; do for b in a b c d e; do echo noise $a$b; done; done";
+    let script = format!(
+        "[ -e set.log ] && {{% if id %}}{lines}{{% else %}}echo clue{{% endif %}}; \
+         sync; exec {{{{ bin }}}} serve no-sync"
+    );
+    let faults = [
+        describe_fault("kill", "target = 1; at = '6s'; for = '1ms'"),
+        describe_fault("crash", "target = 0; at = '6s'; for = '300ms'"),
+    ];
+    let folder = create_ready_store(
+        2,
+        &format!("processes = [\"sh -c '{script}'\"]"),
+        &faults.concat(),
+    );
+
+    let changes = "--set clients.count=1 --set clients.rate=4 --set duration=6500ms";
+    let text = folder
+        .atropos(&format!("run test.toml {changes}"))
+        .with(1)
+        .unwrapped();
+    assert!(
+        text.contains(": clue") && text.contains("more lines are in the logs"),
+        "{text}"
+    );
 }
 
 fn create_lost_write() -> Folder {

@@ -83,12 +83,16 @@ impl Phases {
             torn: scenario.disk.torn,
             memory_bytes: scenario.limits.memory_bytes,
             end_of_faults: healing.map_or(SimTime::MAX, |healing| healing.at),
+            may_keep_faults: healing.is_some_and(|healing| !healing.core.is_zero()),
         };
+
+        let pool = create_client_pool(scenario, workload);
+        pool.borrow_mut().awaits_recovery = true;
 
         Phases {
             deployment: Rc::new(Deployment::new(conditions, first, images)),
             cluster: Rc::new(cluster),
-            pool: create_client_pool(scenario, workload),
+            pool,
         }
     }
 

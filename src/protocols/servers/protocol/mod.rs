@@ -6,13 +6,13 @@ mod prepared_disks;
 use std::collections::BTreeSet;
 
 use self::life_cycle::run_cluster;
+use super::commands;
 use super::templates::{HostPlan, Templates, VARIABLES};
-use super::{commands, moments};
 use crate::base::keys::{Key, KeyProblem, Section, SettingValue, Settings, quote_input};
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
-use crate::guest::{Program, Segment, ServerConfig, Tolerance, check_environment};
+use crate::guest::{Program, Segment, ServerConfig, Tolerance, check_environment, moments};
 use crate::history::{find_similar_name, suggest_valid_names};
 use crate::monitor::ASSERTIONS;
 use crate::protocols::program::monitor::PROGRAM;

@@ -1,6 +1,6 @@
 //! A server with a set of integers in a file, and its client for the workload `g-set`.
 //!
-//! `store serve [no-sync] [PEER...]`: after its answer, the server tries once to send an element to
+//! `store serve [no-sync|late-sync] [PEER...]`: after its answer, the server tries once to send an element to
 //! each peer. `store client [garbles|silent|no-code]`: the client uses the host that `init`
 //! suggests.
 
@@ -17,6 +17,7 @@ struct Store {
     file: File,
     elements: BTreeSet<u64>,
     syncs: bool,
+    syncs_late: bool,
 }
 
 fn main() -> io::Result<()> {
@@ -47,7 +48,8 @@ fn serve(arguments: &[String]) -> io::Result<()> {
     let store = Store {
         file,
         elements: elements.collect(),
-        syncs: !arguments.iter().any(|word| word == "no-sync"),
+        syncs: !arguments.iter().any(|word| word.ends_with("-sync")),
+        syncs_late: arguments.iter().any(|word| word == "late-sync"),
     };
     println!("has {} elements", store.elements.len());
 
@@ -67,6 +69,8 @@ fn serve(arguments: &[String]) -> io::Result<()> {
 
 /// A line is `read`, `add N`, or `copy N` from a peer.
 fn answer(mut stream: &TcpStream, store: &Mutex<Store>, peers: &[String]) -> io::Result<()> {
+    let syncs_late = store.lock().unwrap().syncs_late;
+
     for line in BufReader::new(stream).lines() {
         let line = line?;
         let Some((command, element)) = line.split_once(' ') else {
@@ -80,6 +84,10 @@ fn answer(mut stream: &TcpStream, store: &Mutex<Store>, peers: &[String]) -> io:
             std::process::exit(1);
         }
         stream.write_all(b"ok\n")?;
+
+        if syncs_late {
+            store.lock().unwrap().file.sync_data()?;
+        }
 
         for peer in peers.iter().filter(|_| command == "add") {
             let (peer, copy) = (peer.clone(), format!("copy {element}"));

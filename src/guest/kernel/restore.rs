@@ -1,0 +1,135 @@
+//! Makes the real folder of a host equal to what its disk has kept in a crash.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::crash::Loss;
+use super::disk::{Disk, MODE_OF_FOLDER};
+use super::file_system::{FOLDER, File, FileId, LINK, REGULAR};
+use super::folder::OwnFolder;
+use super::real_files::{convert_name, identify, make_node, set_mode, symlink, write_content};
+use crate::base::Draw;
+use crate::guest::scratch::remove_folder;
+
+impl Disk {
+    /// Replaces the real files by those that have survived. No program may run.
+    pub(in crate::guest) fn crash(
+        &mut self,
+        folder: &mut OwnFolder,
+        draws: &mut impl Draw,
+    ) -> io::Result<Vec<Loss>> {
+        // A database has a thousand files, and a crash changes a few.
+        let mut reusable = BTreeMap::new();
+        for (path, id) in self.list_paths(folder.path()) {
+            let file = self.files.files.entry(id).or_default();
+            file.mode = identify(&fs::symlink_metadata(&path)?).1;
+
+            if is_reusable(file) {
+                reusable.insert(path, id);
+            }
+        }
+
+        let losses = self.files.crash(draws);
+        self.syncs.forget_failures();
+
+        let paths = self.list_paths(folder.path());
+        let unchanged = paths
+            .iter()
+            .filter(|(path, id)| reusable.get(path) == Some(id));
+        let unchanged = BTreeSet::from_iter(unchanged.map(|(path, _)| path.as_path()));
+
+        let mut kept = BTreeSet::new();
+        for id in &self.roots {
+            let root = folder.path().join(&self.files.files[id].path);
+            set_mode(&root, MODE_OF_FOLDER)?;
+            remove_changed_files(&root, &unchanged, &mut kept)?;
+        }
+
+        self.restore(&paths, &kept, folder)?;
+        Ok(losses)
+    }
+
+    /// Creates the `paths` that are not `kept`.
+    fn restore(
+        &mut self,
+        paths: &[(PathBuf, FileId)],
+        kept: &BTreeSet<PathBuf>,
+        folder: &mut OwnFolder,
+    ) -> io::Result<()> {
+        let mut existing: BTreeMap<FileId, &Path> = BTreeMap::new();
+        let mut missing = Vec::new();
+
+        for (path, id) in paths {
+            let relative = path.strip_prefix(folder.path()).unwrap_or(path);
+            self.files.get(*id).path = relative.to_string_lossy().into_owned();
+
+            if kept.contains(path) {
+                existing.insert(*id, path);
+            } else {
+                missing.push((path, *id));
+            }
+        }
+
+        for &(path, id) in &missing {
+            let file = &self.files.files[&id];
+            match (existing.insert(id, path), file.mode >> 12) {
+                (Some(other), _) => fs::hard_link(other, path)?,
+                (None, FOLDER) => fs::create_dir(path)?,
+                (None, LINK) => symlink(convert_name(&file.link), path)?,
+                (None, REGULAR) => write_content(path, &file.stored)?,
+                (None, _) => make_node(path, file.mode)?,
+            }
+            folder.replace(path, id)?;
+        }
+
+        // A folder can be read-only.
+        for (path, id) in missing.iter().rev() {
+            let mode = self.files.files[id].mode;
+            if mode >> 12 != LINK {
+                set_mode(path, mode)?;
+            }
+        }
+
+        let exists = |id: &FileId| existing.contains_key(id) || self.roots.contains(id);
+        self.files.files.retain(|id, _| exists(id));
+        Ok(())
+    }
+}
+
+/// True if the real file has the durable content, or if the real folder can get other entries.
+fn is_reusable(file: &File) -> bool {
+    const ALL_RIGHTS_OF_OWNER: u32 = 0o700;
+
+    match file.mode >> 12 {
+        REGULAR => file.unsynced.is_empty() && file.failed.is_empty(),
+        FOLDER => file.mode & ALL_RIGHTS_OF_OWNER == ALL_RIGHTS_OF_OWNER,
+        _ => false,
+    }
+}
+
+/// Adds the remaining paths to `kept`. An unchanged file goes too if its folder has changed.
+fn remove_changed_files(
+    folder: &Path,
+    unchanged: &BTreeSet<&Path>,
+    kept: &mut BTreeSet<PathBuf>,
+) -> io::Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let path = entry.path();
+        let is_folder = entry.file_type()?.is_dir();
+
+        if unchanged.contains(path.as_path()) {
+            if is_folder {
+                remove_changed_files(&path, unchanged, kept)?;
+            }
+            kept.insert(path);
+        } else if is_folder {
+            remove_folder(&path)?;
+        } else {
+            fs::remove_file(&path)?;
+        }
+    }
+    Ok(())
+}

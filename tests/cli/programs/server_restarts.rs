@@ -1,0 +1,109 @@
+//! What a server finds after a crash, and how long the run waits for its recovery.
+#![cfg(native_runner)]
+
+use super::servers::{create_ready_store, describe_fault, read_timed_log};
+use crate::folder::Folder;
+
+/// The host runs `at_restart` before its server, after a crash at 900 ms.
+fn create_restart(servers: &str, at_restart: &str) -> Folder {
+    let script = format!("if [ -e set.log ]; then {at_restart}; fi; exec {{{{ bin }}}} serve");
+    let crash = describe_fault("crash", "target = 0; at = '900ms'; for = '1ms'");
+    create_ready_store(
+        1,
+        &format!("processes = [\"sh -c '{script}'\"]\n{servers}"),
+        &crash,
+    )
+}
+
+#[test]
+fn final_reads_wait_for_a_slow_recovery() {
+    create_restart("", "sleep 2")
+        .atropos("run test.toml")
+        .with(0);
+    create_restart("", "sleep 20")
+        .atropos("run test.toml")
+        .with(3);
+}
+
+#[test]
+fn supervisor_gives_up_on_a_server_that_never_starts() {
+    let run = "run test.toml --set servers.recovery=20s";
+    let supervisor = "restart_after = '1s'";
+
+    let text = create_restart(supervisor, "echo broken; exit 1")
+        .atropos(run)
+        .with(1)
+        .unwrapped();
+    assert!(
+        text.contains("starts after the last fault") && text.contains("broken"),
+        "{text}"
+    );
+
+    let fails_six_times = "echo >>starts; [ $(wc -l <starts) -gt 6 ] || exit 1";
+    create_restart(supervisor, fails_six_times)
+        .atropos(run)
+        .with(0);
+}
+
+#[test]
+fn crash_restores_each_prefix_of_moves_and_links() {
+    let servers = r#"
+        file_system = 'strict'
+        prepare = ["sh -c 'mkdir a; echo x >a/f; ln a/f g; : >set.log'"]
+        commands.move = "sh -c 'rm g; mv a b; mkdir a; mv b/f a/f'"
+    "#;
+    let list = "echo has $(grep -r x a b g -sH | sort) $(stat -c %h */f)";
+    let folder = create_restart(servers, list);
+
+    let command = describe_fault("admin", "target = 0; at = '500ms'; command = 'move'");
+    folder.write("test.toml", folder.read("test.toml") + &command);
+
+    let mut states = std::collections::BTreeSet::new();
+    for seed in 0..16 {
+        folder
+            .atropos(&format!(
+                "run test.toml --seed {seed} --set servers.verify_determinism=false"
+            ))
+            .with(0);
+        let log = read_timed_log(&folder, &format!("{seed:#x}/n0"));
+        states.extend(
+            log.into_iter()
+                .rfind(|(_, line)| line.contains("/f:x"))
+                .map(|(time, line)| (time > 0.9, line)),
+        );
+    }
+
+    let expected = ["has a/f:x g:x 2", "has a/f:x 1", "has b/f:x 1"];
+    assert_eq!(states, expected.map(|line| (true, line.to_owned())).into());
+}
+
+#[test]
+fn largest_loss_of_a_crash_comes_first() {
+    let servers = r#"
+        prepare = ["touch a b c d"]
+        commands.fill = "sh -c 'for f in a b b b c c c c c c d d d d d d d d d; do echo >>$f; done'"
+    "#;
+    let folder = create_restart(servers, ":");
+
+    let command = describe_fault("admin", "target = 0; at = '500ms'; command = 'fill'");
+    folder.write("test.toml", folder.read("test.toml") + &command);
+    folder.atropos("run test.toml").with(0);
+
+    let count = |(_, line): (f64, String)| {
+        line.split_once("has lost ")?
+            .1
+            .split(' ')
+            .next()?
+            .parse::<u64>()
+            .ok()
+    };
+    let counts = Vec::from_iter(
+        read_timed_log(&folder, "0x0/n0")
+            .into_iter()
+            .filter_map(count),
+    );
+    assert!(
+        counts.first() > counts.last() && counts.iter().rev().is_sorted(),
+        "{counts:?}"
+    );
+}
