@@ -27,7 +27,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 # No seed from here on was used to write the scenarios.
-FIRST_SEED = 2_000_000
+FIRST_SEED = 3_000_000
 PR_SET_CHILD_SUBREAPER = 36
 
 

@@ -356,7 +356,7 @@ impl Host {
             disk.crash(&mut kernel.folder, draws)
         })?;
 
-        for loss in &losses {
+        for loss in losses.iter().filter(|loss| loss.is_visible) {
             let note = format!("the crash has lost {}", loss.description);
             self.events.push(HostEvent::Damage(note));
         }

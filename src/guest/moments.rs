@@ -14,6 +14,7 @@ pub(crate) const ALL: &[Moment] = &[
     ANSWERS_UNSYNCED,
     SYNCS_RARE_FILE,
     FORKS,
+    COMPLETES,
 ];
 
 pub(crate) const LEADS: Moment = Moment {
@@ -55,4 +56,8 @@ pub(crate) const SYNCS_RARE_FILE: Moment = Moment {
 pub(crate) const FORKS: Moment = Moment {
     name: "forks",
     doc: "A server has started a child process.",
+};
+pub(crate) const COMPLETES: Moment = Moment {
+    name: "completes",
+    doc: "One of `servers.commands` has exited with the code 0.",
 };

@@ -123,9 +123,13 @@ impl Explanation<'_> {
         let is_damage = |observation: &&Observation| {
             recording.steps[observation.origin.released_in].is_restart
                 && !matches!(observation.meaning, ObservationMeaning::Log)
-                && (since..=until).contains(&recording.find_time(observation))
+                && recording.find_time(observation) <= until
         };
-        let damage: Vec<_> = recording.observations.iter().filter(is_damage).collect();
+        let mut damage: Vec<_> = recording.observations.iter().filter(is_damage).collect();
+
+        // A host can serve a wrong state long after its damage, so earlier damage follows.
+        let earlier = damage.partition_point(|one| recording.find_time(one) < since);
+        damage.rotate_left(earlier);
 
         // The message about a server that has ended already quotes the damage.
         if is_end_of_server {

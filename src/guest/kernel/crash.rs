@@ -22,6 +22,8 @@ pub(crate) struct Loss {
     pub(crate) changes: u64,
     /// Those among them of which a part has survived.
     pub(crate) torn: u64,
+    /// False if the names are the same in the end, as for a file that was created and removed.
+    pub(crate) is_visible: bool,
     /// Follows the word "loses".
     pub(crate) description: String,
 }
@@ -49,20 +51,21 @@ impl FileSystem {
         let first_lost = first_lost.map_or(u64::MAX, |step| step.number);
 
         let start = self.start_of_run;
-        let descriptions = self.journal.drain(..).filter_map(|step| {
-            let at = describe_time(step.at, start);
-            let what = step.what.description?;
-            Some(format!(
-                "{what} {at}, which lacked an `fsync` of the folder"
-            ))
-        });
-        let mut losses: Vec<Loss> = descriptions
-            .map(|description| Loss {
+        let mut losses = Vec::new();
+        for Change { at, what: step, .. } in self.journal.drain(..) {
+            let Some(what) = step.description else {
+                continue;
+            };
+
+            let at = describe_time(at, start);
+            let mut names = step.names.iter().map(|(name, _)| name);
+            losses.push(Loss {
                 changes: 1,
                 torn: 0,
-                description,
-            })
-            .collect();
+                is_visible: names.any(|name| self.names.get(name) != self.stored_names.get(name)),
+                description: format!("{what} {at}, which lacked an `fsync` of the folder"),
+            });
+        }
 
         let named = BTreeSet::from_iter(self.stored_names.values().copied());
         for (id, file) in &mut self.files {
@@ -179,6 +182,7 @@ impl File {
         (changes > 0).then_some(Loss {
             changes,
             torn,
+            is_visible: true,
             description: description + &cause,
         })
     }

@@ -123,7 +123,7 @@ pub(super) enum Edit {
 
 /// A step becomes durable as a whole.
 pub(super) struct Step {
-    names: Vec<(Name, Option<FileId>)>,
+    pub(super) names: Vec<(Name, Option<FileId>)>,
     /// The file whose earlier edits become durable with this step.
     pub(super) flushes: Option<FileId>,
     /// Such as ``the removal of `data/a` ``. A change of size has none.

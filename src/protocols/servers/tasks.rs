@@ -7,6 +7,7 @@ use super::deployment::{Machine, Phase};
 use super::node::{ServerNode, log};
 use super::templates::{ProcessPlan, Templates};
 use crate::base::{Draw, NodeId, SimDuration, SimTime};
+use crate::guest::moments::COMPLETES;
 use crate::guest::{CommandLine, End, GuestFailure, Host};
 use crate::process::{CommandId, Context};
 use crate::protocols::program::monitor::{Failure, Observation};
@@ -135,7 +136,7 @@ impl ServerNode {
 
         match role {
             Role::Background => {}
-            _ if end == Some(End::Exit(0)) => self.accept_success(role, now),
+            _ if end == Some(End::Exit(0)) => self.accept_success(role, now, ctx),
             Role::Command(id) => ctx.abandon_command(id, "it has failed: see the log of the host"),
             Role::Step if self.deployment.phase.get() == Phase::Preparation => {
                 let reason = format!("{how}: check this command of `prepare`");
@@ -154,13 +155,17 @@ impl ServerNode {
         log(format!("`{}` continues in the background", task.name), ctx);
 
         let role = std::mem::replace(&mut task.role, Role::Background);
-        self.accept_success(role, self.read_time(machine, ctx).steady);
+        self.accept_success(role, self.read_time(machine, ctx).steady, ctx);
     }
 
-    fn accept_success(&mut self, role: Role, now: SimTime) {
-        if role == Role::Step {
-            self.tasks.steps.pop_front();
-            self.tasks.next_step = Some(now);
+    fn accept_success(&mut self, role: Role, now: SimTime, ctx: &mut Context<Self>) {
+        match role {
+            Role::Step => {
+                self.tasks.steps.pop_front();
+                self.tasks.next_step = Some(now);
+            }
+            Role::Command(_) => ctx.report_moment(&COMPLETES, None),
+            Role::Background => {}
         }
     }
 

@@ -9,7 +9,8 @@ use crate::base::{Draw, Latency, Probability, RandomStream, SimDuration, SimTime
 use crate::faults::choose_item;
 use crate::faults::swarm::Swarm;
 use crate::guest::moments::{
-    ANSWERS, ANSWERS_UNSYNCED, CREATES, FORKS, RECOVERS, RENAMES, SYNCED, SYNCS, SYNCS_RARE_FILE,
+    ANSWERS, ANSWERS_UNSYNCED, COMPLETES, CREATES, FORKS, RECOVERS, RENAMES, SYNCED, SYNCS,
+    SYNCS_RARE_FILE,
 };
 use crate::guest::{BLOCK_CLIENTS, KILL_CHILD};
 
@@ -180,21 +181,20 @@ impl Episodes<'_> {
         };
         let pause = self.draw_duration(200, 600);
 
-        // Further writes to the same pages would repair them.
-        let block = format!("{BLOCK_CLIENTS} {}", 2 * pause.as_ns() / 1_000_000);
+        // Further writes to the same pages would repair them. The crash lets the clients in again.
+        let block = format!("{BLOCK_CLIENTS} {}", TIME_OF_EPISODE.as_ns() / 1_000_000);
         let at = ("at", SettingValue::Duration(start));
         self.push("admin", [at, run(&block), hit(Target::Random)]);
 
         for after in [SimDuration::ZERO, pause] {
             self.push("admin", [follow(after), run(name), hit(Target::Itself)]);
         }
-        self.push(
-            "crash",
-            [follow(pause), last(MIN_DOWNTIME), hit(Target::Itself)],
-        );
 
-        let when = self.await_moment(moment, start, 6);
+        let when = self.await_moment(moment, start, 10);
         self.push(kind, [wait_for(when), detail, hit(Target::Itself)]);
+
+        let success = wait_for(self.await_moment(COMPLETES, start + pause, 1));
+        self.push("crash", [success, last(MIN_DOWNTIME), hit(Target::Itself)]);
     }
 
     /// Returns a kind of fault that lets a step of maintenance fail, with its moment and its own key.

@@ -171,6 +171,7 @@ impl Scenario {
 
         if let Aim::Files(episode) = aim {
             episodes.add(episode);
+            self.separate_syncs(&mut drawn.disk);
         }
         if episodes.faults.is_empty() {
             episodes.faults = std::mem::take(&mut drawn.faults);
@@ -179,6 +180,18 @@ impl Scenario {
             episodes.add_last_power_cut();
         }
         drawn.faults = episodes.faults;
+    }
+
+    /// A moment counts only once in a millisecond, so no fault could aim at most of the faster syncs.
+    fn separate_syncs(&self, disk: &mut Settings) {
+        const MIN_SYNC: SimDuration = SimDuration::from_ms(1);
+
+        let sync = disk
+            .latency("sync")
+            .unwrap_or_else(|| self.disk.sync.clone());
+        if sync.median() < MIN_SYNC {
+            disk.insert_setting("sync", SettingValue::Latency(MIN_SYNC.into()));
+        }
     }
 
     fn choose_aim(&self, swarm: &Swarm, random: &mut RandomStream) -> Aim {
@@ -195,7 +208,7 @@ impl Scenario {
             (3, Aim::Files(Episode::InterruptedWrite)),
             (2, Aim::Files(Episode::InterruptedMaintenance)),
             (3, Aim::Files(Episode::FailingMaintenance)),
-            (2, Aim::Files(Episode::RepeatedCommand)),
+            (3, Aim::Files(Episode::RepeatedCommand)),
             (
                 if self.nodes > 1 { 6 } else { 2 },
                 Aim::Files(Episode::InterruptedRecovery),

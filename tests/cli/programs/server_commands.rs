@@ -161,3 +161,16 @@ fn server_may_exit_after_the_kill_of_its_child() {
         assert!(error.contains(warning), "{error}");
     }
 }
+
+#[test]
+fn only_the_success_of_a_command_is_a_moment() {
+    let faults =
+        send("work", 0) + &describe_fault("kill", "target = 0; for = '1ms'; when = 'completes'");
+
+    for (program, kills) in [("true", 1), ("false", 0)] {
+        let folder =
+            create_ready_store(1, &format!("{SERVE}\ncommands.work = '{program}'"), &faults);
+        let results = parse_results(&folder.atropos("run test.toml --json").with(0));
+        assert_eq!(results["faults"]["crashes"], kills);
+    }
+}

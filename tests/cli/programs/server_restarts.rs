@@ -15,6 +15,14 @@ fn create_restart(servers: &str, at_restart: &str) -> Folder {
     )
 }
 
+fn add_command(folder: &Folder, name: &str) {
+    let fault = describe_fault(
+        "admin",
+        &format!("target = 0; at = '500ms'; command = '{name}'"),
+    );
+    folder.write("test.toml", folder.read("test.toml") + &fault);
+}
+
 #[test]
 fn final_reads_wait_for_a_slow_recovery() {
     create_restart("", "sleep 2")
@@ -54,9 +62,7 @@ fn crash_restores_each_prefix_of_moves_and_links() {
     "#;
     let list = "echo has $(grep -r x a b g -sH | sort) $(stat -c %h */f)";
     let folder = create_restart(servers, list);
-
-    let command = describe_fault("admin", "target = 0; at = '500ms'; command = 'move'");
-    folder.write("test.toml", folder.read("test.toml") + &command);
+    add_command(&folder, "move");
 
     let mut states = std::collections::BTreeSet::new();
     for seed in 0..16 {
@@ -84,9 +90,7 @@ fn largest_loss_of_a_crash_comes_first() {
         commands.fill = "sh -c 'for f in a b b b c c c c c c d d d d d d d d d; do echo >>$f; done'"
     "#;
     let folder = create_restart(servers, ":");
-
-    let command = describe_fault("admin", "target = 0; at = '500ms'; command = 'fill'");
-    folder.write("test.toml", folder.read("test.toml") + &command);
+    add_command(&folder, "fill");
     folder.atropos("run test.toml").with(0);
 
     let count = |(_, line): (f64, String)| {
@@ -106,4 +110,24 @@ fn largest_loss_of_a_crash_comes_first() {
         counts.first() > counts.last() && counts.iter().rev().is_sorted(),
         "{counts:?}"
     );
+}
+
+#[test]
+fn log_omits_lost_changes_that_cancel_each_other() {
+    let servers = r#"
+        file_system = 'strict'
+        prepare = ["touch set.log"]
+        commands.probe = "sh -c 'touch lasting brief; rm brief'"
+    "#;
+    let folder = create_restart(servers, ":");
+    add_command(&folder, "probe");
+
+    let logs = (0..8).map(|seed| {
+        folder
+            .atropos(&format!("run test.toml --seed {seed}"))
+            .with(0);
+        folder.read(&format!("results/test/{seed:#x}/n0.log"))
+    });
+    let mut with_all_lost = logs.filter(|log| log.contains("the creation of `data/lasting`"));
+    assert!(!with_all_lost.next().unwrap().contains("brief"));
 }
