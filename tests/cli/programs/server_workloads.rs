@@ -58,3 +58,49 @@ fn watch_finds_skipped_and_replaced_events() {
         assert_eq!(kinds, ["valid", flawed[0], flawed[1]]);
     }
 }
+
+#[test]
+fn client_returns_to_its_own_host_for_the_final_read() {
+    const CLIENT: &str = "
+import time
+from atropos_client import serve
+
+start = time.monotonic()
+elements = []
+
+class Client:
+    def __init__(self, host):
+        self.host = host
+        self.check()
+
+    def check(self):
+        assert self.host != 'n0' or not 0.3 < time.monotonic() - start < 0.8
+
+    def add(self, element):
+        self.check()
+        elements.append(element)
+
+    def read(self):
+        return elements[1:] if self.host == 'n0' else elements
+
+serve(Client)
+";
+    if !has_interpreter("python3") {
+        return;
+    }
+
+    let folder = Folder::new("server-workloads");
+    folder.atropos("new servers").with(0);
+    folder.write("client.py", CLIENT);
+    folder.write(
+        "test.toml",
+        "edition = 2\nprotocol = 'servers'\nnodes = 2\nduration = '1s'\n\
+         clients = { count = 1, rate = 20 }\n\
+         [servers]\nprocesses = ['true']\nclient = 'client.py'\nworkload = 'g-set'\n\
+         only_final_reads = true\nturn_timeout = '10m'",
+    );
+
+    let results = parse_results(&folder.atropos("run test.toml --json").with(1));
+    assert_eq!(results["operations"]["info"], 1);
+    assert_eq!(results["program"]["failure_kind"], "workload/lost");
+}
