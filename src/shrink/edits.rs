@@ -55,6 +55,7 @@ pub(super) enum Edit {
     EndWorkload(SimDuration),
     /// Moves all faults, also those at moments, and the end of the workload to an earlier time.
     SkipStart(SimDuration),
+    /// For a change of several tables.
     Replace(Draft),
     /// Moves all faults and pins from the time `since` on, and the end of faults, to an earlier
     /// time.
@@ -549,7 +550,7 @@ pub(super) fn list_network_edits(case: &Case) -> Vec<Edit> {
     edits
 }
 
-fn list_workload_edits(case: &Case) -> Vec<Edit> {
+pub(super) fn list_workload_edits(case: &Case) -> Vec<Edit> {
     if case.size.operations == 0 {
         return Vec::new();
     }

@@ -1,9 +1,11 @@
 //! Shrinks a run of real servers, for which the effort allows about a hundred runs.
 //!
-//! No pin reaches the threads of a server, so each edit changes all that follows it. The steps
-//! therefore begin with the edits that keep the start of the run, and try new seeds last.
+//! No pin reaches the threads of a server, so each edit changes all that follows it. A removal
+//! of faults gains most, so it comes while the failure still has all its time and operations.
 
-use super::edits::{Edit, find_start, list_large_edits, list_removals, round_down, round_up};
+use super::edits::{
+    Edit, find_start, list_large_edits, list_removals, list_workload_edits, round_down, round_up,
+};
 use super::explicit::{MessageSelector, make_faults_occur_once};
 use super::search::{Case, Search};
 use super::{has_fixed_schedule, improve};
@@ -11,13 +13,19 @@ use crate::base::keys::Settings;
 use crate::base::{Latency, Probability, SimDuration, SimTime};
 
 const NEW_SEEDS: u64 = 3;
+/// An earlier end removes many faults at once. But it can leave a failure so little time that no other
+/// edit keeps it, so a run with up to this number of faults tries their removal first.
+const FEW_FAULTS: u64 = 8;
 
 pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let max_work = search.environment.max_work;
     let share = |percent: u64| max_work / 100 * percent;
 
     remove_unused_tables(search, &mut best);
-    search.pass(&mut best, list_coarse_edits, 0, share(25));
+    if best.size.faults > FEW_FAULTS {
+        search.pass(&mut best, list_earlier_ends, 0, share(10));
+    }
+    search.pass(&mut best, list_fewer_faults, 0, share(25));
 
     if !has_fixed_schedule(&best) {
         let single = search.convert_once(&best, make_faults_occur_once, MessageSelector::Time);
@@ -26,8 +34,14 @@ pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Cas
         }
     }
 
-    while search.pass(&mut best, list_coarse_edits, 0, share(50)) {}
-    search.pass(&mut best, list_coarse_edits, NEW_SEEDS, share(65));
+    while search.pass(&mut best, list_fewer_faults, 0, share(45)) {}
+    if best.size.faults > 1 {
+        search.pass(&mut best, list_fewer_faults, NEW_SEEDS, share(60));
+    }
+
+    search.pass(&mut best, list_later_starts, NEW_SEEDS, share(70));
+    search.pass(&mut best, list_workload_edits, 0, share(85));
+    search.pass(&mut best, list_earlier_ends, 0, share(95));
 
     while search.pass(&mut best, list_large_edits, 0, max_work) {}
     improve(search, &mut best, max_work);
@@ -64,11 +78,11 @@ fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {
     }
 }
 
-fn list_coarse_edits(case: &Case) -> Vec<Edit> {
-    let mut edits = list_earlier_ends(case);
-    edits.extend(list_removals(&case.draft));
-    edits.extend(list_removals_of_probabilities(case));
-    edits.extend(list_later_starts(case));
+fn list_fewer_faults(case: &Case) -> Vec<Edit> {
+    let mut edits = list_removals(&case.draft);
+    for fault in &case.random_faults {
+        edits.push(Edit::Replace(fault.remove_from(&case.draft)));
+    }
     edits
 }
 
@@ -93,12 +107,4 @@ fn list_earlier_ends(case: &Case) -> Vec<Edit> {
     let eighth = end.since(SimTime::ZERO).as_ns() / 8;
     let times = [2, 4, 6, 7].map(|count| round_up(SimDuration::from_ns(eighth * count), 2));
     times.map(Edit::EndWorkload).to_vec()
-}
-
-fn list_removals_of_probabilities(case: &Case) -> impl Iterator<Item = Edit> {
-    let drafts = case
-        .random_faults
-        .iter()
-        .map(|fault| fault.remove_from(&case.draft));
-    drafts.map(Edit::Replace)
 }
