@@ -115,7 +115,7 @@ impl Finding<'_> {
              `scenario.toml` has the commands, the files and the faults. Install its servers and the \
              driver of its client, and run this in this folder:\n\n\
              ```sh\natropos run scenario.toml\n```\n\n\
-             The same executables give the same run. With others, try more seeds: \
+             The same executables, `PATH` and `HOME` give the same run. With others, try more seeds: \
              `atropos sweep scenario.toml --seeds 0..100`.\n\n\
              This folder has copies of these programs:\n\n\
              {programs}\n\

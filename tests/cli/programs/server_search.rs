@@ -250,6 +250,19 @@ fn explanation_prefers_the_lines_of_the_answering_host() {
     );
 }
 
+#[test]
+fn explanation_has_earlier_damage_after_that_of_the_operation() {
+    let script = "[ -e set.log ] && exec {{ bin }} serve no-sync; \
+                  for f in a b c d e f; do echo >early-$f; done; exec {{ bin }} serve";
+    let crash = |at| describe_fault("crash", &format!("target = 0; at = '{at}'; for = '1ms'"));
+    let faults = crash("200ms") + &crash("990ms");
+    let folder = create_ready_store(1, &format!("processes = [\"sh -c '{script}'\"]"), &faults);
+
+    let text = folder.atropos("run test.toml").with(1).unwrapped();
+    let (_, later) = text.split_once("of `data/set.log`").unwrap();
+    assert!(later.contains("of `data/early-"), "{text}");
+}
+
 fn create_lost_write() -> Folder {
     let processes = r#"processes = ["sh -c '[ -e set.log ] && echo recovering; echo version 1.2; exec {{ bin }} serve no-sync'"]
         prepare = ["true"]"#;
