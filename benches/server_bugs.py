@@ -7,15 +7,15 @@
 PACKAGES is a folder that gets each release from conda-forge, with `micromamba`. A subfolder such as
 etcd-3.4.23/bin can also have a release from elsewhere. Each search prints one line of JSON, and
 leaves its results in PACKAGES/results. The search of an affected release ends at its first failure,
-unless that is the `other_failure` of the list: a known bug that both releases have.
+unless its kind matches `other_failure` of the list: a known bug that both releases have.
 """
 
 import argparse
 import csv
 import ctypes
 import json
-import operator
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -110,6 +110,10 @@ def search(
     return any(map(is_wanted, failures))
 
 
+def is_unlike(pattern: str, kind: str) -> bool:
+    return not re.fullmatch(pattern, kind)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawTextHelpFormatter
@@ -132,7 +136,7 @@ def main() -> None:
         bugs = [row for row in csv.DictReader(file) if row["bug"] in (options.bug or [row["bug"]])]
 
     for bug in bugs:
-        is_wanted = partial(operator.ne, bug["other_failure"])
+        is_wanted = partial(is_unlike, bug["other_failure"])
         if search(options, bug["scenario"], bug["package"], bug["affected"], is_wanted):
             search(options, bug["scenario"], bug["package"], bug["fixed"])
 

@@ -180,6 +180,10 @@ test_search() {
         PATH=$PATH:$(echo /usr/lib/postgresql/*/bin) sweep "search/${name%:*}.toml" $((seeds / 10))
         expect some "The search of ${name%:*} is valid" "$valid"
     done
+
+    has /usr/share/zookeeper/bin/zkServer.sh kazoo "zookeeper python3-kazoo" || return 0
+    sweep search/zookeeper.toml $((seeds / 10))
+    expect some "The search of zookeeper is valid" "$valid"
 }
 
 # plant LANGUAGE KINDS FLAGS... demands that a sweep finds the violation of each kind, and none without one.
