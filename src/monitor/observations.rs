@@ -144,6 +144,8 @@ pub(crate) enum ObservationMeaning {
     RoleInGroup,
     /// A line in the log of a real server.
     Log,
+    /// A line that atropos or an operator's command has added to such a log.
+    Remark,
 }
 
 impl ObservationSummary {

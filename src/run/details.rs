@@ -70,6 +70,7 @@ pub enum RunDetail<'a> {
     Logged {
         node: NodeId,
         text: &'a dyn Fn() -> String,
+        summary: &'a dyn Fn() -> ObservationSummary,
     },
     /// A client has added an event to the history.
     HistoryEvent(&'a history::Event),

@@ -153,7 +153,7 @@ impl<M> RunObserver<'_, M> {
         log.report_ends_of_faults(at);
         if monitor.is_stderr(observation) {
             monitor.observe(at, node, observation);
-            return log.forward_log_line(at, node, observation);
+            return log.forward_log_line(at, node, observation, &|| monitor.summarize(observation));
         }
 
         match log.watcher.identify_next_observation(log.event, at) {

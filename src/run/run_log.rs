@@ -450,11 +450,21 @@ impl<'w> RunLog<'w> {
         self.forward_observation_line("observe", at, node, observation);
     }
 
-    pub(super) fn forward_log_line(&mut self, at: SimTime, node: NodeId, line: &dyn fmt::Debug) {
+    pub(super) fn forward_log_line(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        line: &dyn fmt::Debug,
+        summary: &dyn Fn() -> ObservationSummary,
+    ) {
         if self.details.is_some() {
             let text = &|| format!("{line:?}");
-            self.watcher
-                .on_detail(self.event, at, RunDetail::Logged { node, text });
+            let detail = RunDetail::Logged {
+                node,
+                text,
+                summary,
+            };
+            self.watcher.on_detail(self.event, at, detail);
         }
 
         self.forward_observation_line("stderr", at, node, line);

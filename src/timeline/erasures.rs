@@ -5,7 +5,7 @@
 
 use super::explanation::{Explanation, Subject, format_time};
 use super::operations::PlacedOperation;
-use super::recording::{Delivery, FaultPeriod, Message};
+use super::recording::{Delivery, Message};
 use super::workloads::{find_lost_element, is_wrong_sum, list_carriers};
 use crate::base::SimTime;
 use crate::check::workloads::WorkloadViolation;
@@ -34,11 +34,13 @@ impl<'a> Explanation<'a> {
 
         // A node can answer for data that only another node stores.
         let is_loss = violation.is_some_and(|violation| violation.is_eventual);
-        let (knowledge, fault) = own.or_else(|| {
+        let (knowledge, index) = own.or_else(|| {
             let one = known.last().filter(|_| is_loss)?;
             Some((one, self.find_crash(one.time, |_| true)?))
         })?;
 
+        self.blamed_fault = Some(index);
+        let fault = &recording.faults[index];
         let (lane, at) = (fault.lanes[0], fault.period.start);
         let erased = match fault.exit {
             Some(_) => "the memory",
@@ -126,13 +128,10 @@ impl<'a> Explanation<'a> {
         Some(response)
     }
 
-    /// Returns the first end of a process on a selected lane, from `since` to the failure.
-    fn find_crash(
-        &self,
-        since: SimTime,
-        selects: impl Fn(usize) -> bool,
-    ) -> Option<&'a FaultPeriod> {
-        self.recording.faults.iter().find(|fault| {
+    /// Returns the index of the first fault that ends a process on a selected lane, from `since` to
+    /// the failure.
+    fn find_crash(&self, since: SimTime, selects: impl Fn(usize) -> bool) -> Option<usize> {
+        self.recording.faults.iter().position(|fault| {
             let at = fault.period.start;
             let is_between = since <= at && Some(at) <= self.failed_at;
             fault.kind == "crash" && is_between && selects(fault.lanes[0])

@@ -24,6 +24,8 @@ use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
 const MAX_OPERATIONS: usize = 6;
 const MAX_REQUESTS: usize = 3;
 const MAX_FAULTS: usize = 8;
+/// Messages that a node sends together also wait on an idle link.
+const MAX_PERCENT_OF_QUEUED_MESSAGES: u64 = 20;
 const MAX_NODES: usize = 9;
 /// The messages of this period show what a sick cluster does.
 const FINAL_PERIOD: SimDuration = SimDuration::from_ms(250);
@@ -55,6 +57,8 @@ pub(super) struct Explanation<'a> {
     pub(super) reading: Option<Reading<'a>>,
     /// The steps that a trail has listed with their effects.
     pub(super) trail_steps: BTreeSet<usize>,
+    /// The index of the fault that a sentence names as the cause.
+    pub(super) blamed_fault: Option<usize>,
 }
 
 pub(super) struct Sentence {
@@ -93,6 +97,7 @@ impl<'a> Explanation<'a> {
             focus: None,
             reading: None,
             trail_steps: BTreeSet::new(),
+            blamed_fault: None,
         };
 
         if let Some(violation) = &operations.violation {
@@ -156,6 +161,10 @@ impl<'a> Explanation<'a> {
                 }
                 None => explanation.explain_final_state(check),
             }
+        }
+
+        if check.name == LIVENESS || is_of_calm_phase(check) {
+            explanation.name_busy_links(outcome);
         }
 
         let mut is_lone_sum = false;
@@ -1026,11 +1035,17 @@ impl<'a> Explanation<'a> {
         let mut listed: Vec<usize> = (0..count).collect();
         listed.sort_indirectly_by_key(|&index| faults[index].period.end.min(at));
         listed.drain(..count.saturating_sub(MAX_FAULTS));
+
+        let earlier = self.blamed_fault.filter(|blamed| !listed.contains(blamed));
+        listed.extend(earlier);
         listed.sort_unstable();
 
         let heading = match count {
             0 => return,
             1..=MAX_FAULTS => "Faults before the failure:".to_owned(),
+            _ if earlier.is_some() => {
+                format!("That fault, and the last {MAX_FAULTS} of {count} before the failure:")
+            }
             _ => format!("The last {MAX_FAULTS} of {count} faults before the failure:"),
         };
 
@@ -1053,6 +1068,19 @@ impl<'a> Explanation<'a> {
                 end => format!("From {start} to {}", format_time(end)),
             };
             self.add(1, format!("{period}: {text}."), Some(Subject::Fault(index)));
+        }
+    }
+
+    /// Overloaded links stall a correct protocol too.
+    fn name_busy_links(&mut self, outcome: &Outcome) {
+        let queued = outcome.counters.messages_queued;
+        let sent = outcome.counters.messages_sent;
+
+        if queued * 100 > sent * MAX_PERCENT_OF_QUEUED_MESSAGES {
+            let text = format!(
+                "{queued} of {sent} messages waited for bandwidth, so the links may be overloaded."
+            );
+            self.add(0, text, None);
         }
     }
 }

@@ -654,10 +654,12 @@ impl Watcher for RunRecorder<'_> {
                 self.on_observed(node.index(), &text(), summary(), violated);
             }
             // A node of Maelstrom often logs each message, which the timeline has anyway.
-            RunDetail::Logged { node, text } if self.recording.has_servers => {
-                let mut summary = ObservationSummary::new(&ObservationMeaning::Log);
-                summary.meaning = ObservationMeaning::Log;
-                self.on_observed(node.index(), &text(), summary, &[]);
+            RunDetail::Logged {
+                node,
+                text,
+                summary,
+            } if self.recording.has_servers => {
+                self.on_observed(node.index(), &text(), summary(), &[]);
             }
             _ => {}
         }

@@ -122,7 +122,7 @@ impl Explanation<'_> {
         // A host reports only the damage to its files while it starts.
         let is_damage = |observation: &&Observation| {
             recording.steps[observation.origin.released_in].is_restart
-                && !matches!(observation.meaning, ObservationMeaning::Log)
+                && observation.meaning == ObservationMeaning::Other
                 && recording.find_time(observation) <= until
         };
         let mut damage: Vec<_> = recording.observations.iter().filter(is_damage).collect();

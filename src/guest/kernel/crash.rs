@@ -51,10 +51,17 @@ impl FileSystem {
         let first_lost = first_lost.map_or(u64::MAX, |step| step.number);
 
         let start = self.start_of_run;
+        let is_ext4 = self.is_ext4();
         let mut losses = Vec::new();
         for Change { at, what: step, .. } in self.journal.drain(..) {
             let Some(what) = step.description else {
                 continue;
+            };
+
+            // On ext4, the sync of a new file also commits its name.
+            let remedy = match step.names[..] {
+                [(_, Some(_))] if is_ext4 => "the file or its folder",
+                _ => "the folder",
             };
 
             let at = describe_time(at, start);
@@ -63,7 +70,7 @@ impl FileSystem {
                 changes: 1,
                 torn: 0,
                 is_visible: names.any(|name| self.names.get(name) != self.stored_names.get(name)),
-                description: format!("{what} {at}, which lacked an `fsync` of the folder"),
+                description: format!("{what} {at}, which lacked an `fsync` of {remedy}"),
             });
         }
 

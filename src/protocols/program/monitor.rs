@@ -11,7 +11,10 @@ use crate::base::keys::CheckSpec;
 use crate::base::long_text::{escape_terminal_controls, shorten_message};
 use crate::base::{NodeId, SimTime, intern};
 use crate::guest::{GuestFailure, NodeLog};
-use crate::monitor::{ASSERTIONS, Evidence, Monitor, Observations, PROGRAM_CHECK, Violations};
+use crate::monitor::{
+    ASSERTIONS, Evidence, Monitor, ObservationMeaning, ObservationSummary, Observations,
+    PROGRAM_CHECK, Violations,
+};
 use crate::workload::AssertionAccount;
 
 pub(in crate::protocols) const PROGRAM: CheckSpec = CheckSpec {
@@ -27,6 +30,8 @@ pub(super) const SINGLE_LEADER: CheckSpec = CheckSpec {
 #[derive(Clone)]
 pub(in crate::protocols) enum Observation {
     Stderr(String),
+    /// A line in the log of a host that tells what atropos or an operator's command does.
+    Remark(String),
     /// The line `observe` of the lock-step protocol.
     Reported(String),
     /// What a fault has done to the files of a host. The log has it too.
@@ -59,6 +64,7 @@ impl fmt::Debug for Observation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Observation::Stderr(text)
+            | Observation::Remark(text)
             | Observation::Reported(text)
             | Observation::Damage(text)
             | Observation::Assertion(text) => f.write_str(&escape_terminal_controls(text)),
@@ -232,7 +238,7 @@ impl ProgramMonitor {
 impl Monitor<Observation> for ProgramMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation) {
         match event {
-            Observation::Stderr(text) => self.keep_line(at, node, text),
+            Observation::Stderr(text) | Observation::Remark(text) => self.keep_line(at, node, text),
             Observation::Damage(text) => self.keep_damage(at, node, text),
             Observation::Assertion(text) => {
                 self.keep_line(at, node, text);
@@ -284,7 +290,17 @@ impl Monitor<Observation> for ProgramMonitor {
     }
 
     fn is_stderr(&self, event: &Observation) -> bool {
-        matches!(event, Observation::Stderr(_))
+        matches!(event, Observation::Stderr(_) | Observation::Remark(_))
+    }
+
+    fn summarize(&self, event: &Observation) -> ObservationSummary {
+        let mut summary = ObservationSummary::new(event);
+        summary.meaning = match event {
+            Observation::Stderr(_) => ObservationMeaning::Log,
+            Observation::Remark(_) => ObservationMeaning::Remark,
+            _ => ObservationMeaning::Other,
+        };
+        summary
     }
 
     fn is_workload_complete(&self) -> bool {

@@ -449,7 +449,12 @@ impl ServerNode {
         match event {
             HostEvent::Send(segment) => self.send(segment, machine, ctx),
             HostEvent::Output(index, Output::Send(text) | Output::Log(text)) => {
-                ctx.observe(Observation::Stderr(self.attribute(index, text)));
+                let line = self.attribute(index, text);
+                ctx.observe(if self.tasks.is_command(index) {
+                    Observation::Remark(line)
+                } else {
+                    Observation::Stderr(line)
+                });
             }
             HostEvent::Output(index, Output::Observe(text)) => {
                 ctx.observe(Observation::Reported(self.attribute(index, text)));
@@ -667,7 +672,8 @@ impl ServerNode {
             None => return fail(failure, ctx),
         }
 
-        log(format!("`{name}` {how}"), ctx);
+        // This is the server's own doing, so an explanation may quote it.
+        ctx.observe(Observation::Stderr(format!("atropos: `{name}` {how}")));
     }
 
     /// A process has failed. Returns the number of failures once further starts are of no use.
@@ -710,7 +716,7 @@ impl ServerNode {
 
 /// Adds a line of atropos itself to the log of the host.
 pub(super) fn log(text: impl fmt::Display, ctx: &mut Context<ServerNode>) {
-    ctx.observe(Observation::Stderr(format!("atropos: {text}")));
+    ctx.observe(Observation::Remark(format!("atropos: {text}")));
 }
 
 pub(super) fn draw_first_uptime(draws: &mut impl Draw) -> SimDuration {

@@ -51,6 +51,11 @@ impl Tasks {
         }
     }
 
+    pub(super) fn is_command(&self, index: usize) -> bool {
+        let task = self.running.get(&index);
+        task.is_some_and(|task| matches!(task.role, Role::Command(_)))
+    }
+
     pub(super) fn find_name(&self, index: usize) -> Option<&str> {
         Some(&self.running.get(&index)?.name)
     }

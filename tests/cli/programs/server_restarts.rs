@@ -131,3 +131,23 @@ fn log_omits_lost_changes_that_cancel_each_other() {
     let mut with_all_lost = logs.filter(|log| log.contains("the creation of `data/lasting`"));
     assert!(!with_all_lost.next().unwrap().contains("brief"));
 }
+
+#[test]
+fn log_names_the_syncs_that_would_have_kept_a_new_file() {
+    for (file_system, remedy) in [("ext4", "the file or its folder"), ("strict", "the folder")] {
+        let servers =
+            format!("file_system = '{file_system}'\nprocesses = ['{{{{ bin }}}} serve no-sync']");
+        let crash = describe_fault("crash", "target = 0; at = '900ms'; for = '1ms'");
+        let folder = create_ready_store(1, &servers, &crash);
+
+        let mut logs = (0..8).map(|seed| {
+            folder.atropos(&format!("run test.toml --seed {seed}"));
+            folder.read(&format!("results/test/{seed:#x}/n0.log"))
+        });
+        let log = logs.find(|log| log.contains("the creation of")).unwrap();
+        assert!(
+            log.contains(&format!("which lacked an `fsync` of {remedy}")),
+            "{log}"
+        );
+    }
+}

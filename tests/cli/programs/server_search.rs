@@ -297,6 +297,29 @@ fn explanation_names_the_missing_sync_and_the_unusual_lines() {
 }
 
 #[test]
+fn later_commands_hide_neither_the_blamed_crash_nor_the_log_of_the_server() {
+    let folder = create_lost_write();
+    let mut text = folder
+        .read("test.toml")
+        .replace("prepare =", "commands.greet = 'echo hello'\nprepare =");
+    for ms in (6100..6400).step_by(30) {
+        text += &describe_fault(
+            "admin",
+            &format!("target = 0; at = '{ms}ms'; command = 'greet'"),
+        );
+    }
+    folder.write("test.toml", text);
+
+    let out = folder.atropos("run test.toml").with(1).unwrapped();
+    assert!(out.contains("That fault, and the last 8 of 11"), "{out}");
+    assert!(out.contains("recovering"), "{out}");
+    assert!(
+        !out.contains("hello") && !out.contains("`greet` starts"),
+        "{out}"
+    );
+}
+
+#[test]
 fn finding_repeats_its_failure_in_any_folder() {
     let folder = create_lost_write();
     let report = parse_results(&folder.atropos("shrink test.toml --effort 5 --json").with(0));
