@@ -52,6 +52,18 @@ pub(super) enum Plan {
     Repeat,
 }
 
+impl Attempt {
+    /// Also returns the nodes that have responded in the current stage.
+    fn find_recovery(&mut self, ballot: Ballot) -> Option<(&mut NodeSet, &mut Recovery)> {
+        match &mut self.stage {
+            Stage::Recover(recovery) if self.ballot == ballot => {
+                Some((&mut self.responded, recovery))
+            }
+            _ => None,
+        }
+    }
+}
+
 impl Recovery {
     pub(super) fn create_request(
         &self,
@@ -257,15 +269,8 @@ impl EPaxos {
         ctx: &mut Context<Self>,
     ) {
         let ballot = instance.promised;
-        let Some(Attempt {
-            responded,
-            stage: Stage::Recover(recovery),
-            ..
-        }) = self
-            .attempts
-            .get_mut(&id)
-            .filter(|own| own.ballot == ballot)
-        else {
+        let attempt = self.attempts.get_mut(&id);
+        let Some((responded, recovery)) = attempt.and_then(|own| own.find_recovery(ballot)) else {
             return;
         };
 
@@ -294,7 +299,7 @@ impl EPaxos {
                     blockers: Vec::new(),
                 });
 
-                let stage = Stage::Recover(std::mem::take(recovery));
+                let stage = Stage::Recover(Box::new(std::mem::take(recovery)));
                 self.start_stage(id, Attempt::new(ballot, stage), None, ctx);
             }
             Plan::Validate { .. } | Plan::Repeat => {}
@@ -382,15 +387,8 @@ impl EPaxos {
         conflicts: Conflicts,
         ctx: &mut Context<Self>,
     ) {
-        let Some(Attempt {
-            responded,
-            stage: Stage::Recover(recovery),
-            ..
-        }) = self
-            .attempts
-            .get_mut(&id)
-            .filter(|own| own.ballot == ballot)
-        else {
+        let attempt = self.attempts.get_mut(&id);
+        let Some((responded, recovery)) = attempt.and_then(|own| own.find_recovery(ballot)) else {
             return;
         };
         let Some(validation) = &mut recovery.validation else {
