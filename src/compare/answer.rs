@@ -60,7 +60,26 @@ impl<'a> Standings<'a> {
                 .unwrap_or_else(|| self.describe_range(MeasureId::Mean))
         };
 
-        self.add_caveats(finding) + &self.state_regions(self.describe_winners_by_region())
+        let winners = self.describe_winners_by_region();
+        let winners = winners.map(|text| text + &self.describe_weak_winners(finding.best));
+        self.add_caveats(finding) + &self.state_regions(winners)
+    }
+
+    /// The first sentence already has the weakness of the `best` contestant.
+    fn describe_weak_winners(&self, best: Option<&Standing<'_>>) -> String {
+        let named = self.list_named();
+        let weaknesses: Vec<String> = self
+            .0
+            .iter()
+            .filter(|one| best.is_none_or(|best| best.name != one.name))
+            .filter(|one| regions::wins_any_region(&named, &one.name))
+            .filter_map(|one| self.describe_weakness(one))
+            .collect();
+
+        if weaknesses.is_empty() {
+            return String::new();
+        }
+        format!("; but {}", weaknesses.join(", and "))
     }
 
     fn list_named(&self) -> Vec<Named<'_>> {

@@ -17,7 +17,7 @@ use crate::monitor::ProtocolEvents;
 use crate::report::accounts::prefix_lower_bound;
 use crate::report::figures::{NOT_REPORTED, repeats_account};
 use crate::report::palette::{FAINT, HEADING, escape_for_terminal, style_text};
-use crate::report::wrap::{wrap_last_column, wrap_text};
+use crate::report::wrap::{measure_width, wrap_last_column, wrap_text};
 use crate::report::{Table, format_counter_name};
 
 #[doc(hidden)]
@@ -38,7 +38,8 @@ pub(crate) fn format_short_summary(comparison: &Comparison, width: usize) -> Str
 
     let mut columns = list_columns(&all);
     columns.retain(|column| !column.is_always_zero(contestants));
-    let table = fit_text_table(&[create_rows(contestants, &columns)], width);
+    let regions = regions::list_regions(contestants).len();
+    let table = fit_text_table(&[create_rows(contestants, &columns)], regions, width);
 
     let mut notes = Vec::from_iter(describe_columns_of_zeros(&all));
     notes.extend(regions::explain_columns(contestants));
@@ -88,25 +89,32 @@ fn format_title(comparison: &Comparison) -> String {
 pub(super) const COLUMNS_UP_TO_THROUGHPUT: usize = 6;
 
 /// Continues the columns that do not fit into `width` in a further table, with the same labels.
-pub(super) fn fit_text_table(tables: &[Vec<Vec<String>>], width: usize) -> String {
+/// It prefers to break before and after the columns of the `regions`.
+pub(super) fn fit_text_table(tables: &[Vec<Vec<String>>], regions: usize, width: usize) -> String {
     let format_columns = |columns: Range<usize>| {
-        let select = |row: &Vec<String>| [&row[..1], &row[columns.clone()]].concat();
-        let parts = tables.iter().map(|rows| rows.iter().map(select).collect());
+        let select = |row: &Vec<String>| {
+            let end = columns.end.min(row.len());
+            [&row[..1], &row[columns.start..end]].concat()
+        };
+        let wide_enough = tables.iter().filter(|rows| rows[0].len() > columns.start);
+        let parts = wide_enough.map(|rows| rows.iter().map(select).collect());
         format_text_table(&parts.collect::<Vec<_>>())
     };
-    let fits = |text: &str| {
-        let plain = anstream::adapter::strip_str(text).to_string();
-        plain.lines().all(|line| line.chars().count() <= width)
-    };
+    let fits = |text: &str| text.lines().all(|line| measure_width(line) <= width);
 
-    let count = tables[0][0].len();
+    let count = tables.iter().map(|rows| rows[0].len()).max().unwrap_or(0);
+    let of_regions = COLUMNS_UP_TO_THROUGHPUT..COLUMNS_UP_TO_THROUGHPUT + regions;
     let mut text = String::new();
     let mut start = 1;
 
     while start < count {
         let mut end = count;
-        if start == 1 && !fits(&format_columns(start..end)) {
-            end = end.min(COLUMNS_UP_TO_THROUGHPUT);
+        if !fits(&format_columns(start..end)) {
+            if start == 1 {
+                end = end.min(COLUMNS_UP_TO_THROUGHPUT);
+            } else if of_regions.contains(&start) {
+                end = end.min(of_regions.end);
+            }
         }
 
         while end > start + 1 && !fits(&format_columns(start..end)) {

@@ -164,6 +164,15 @@ pub(super) fn describe_winners(contestants: &[Named<'_>], id: MeasureId) -> Opti
     (!clauses.is_empty()).then(|| clauses.join("; "))
 }
 
+/// Returns true if [`describe_winners`] names the contestant for its mean latency.
+pub(super) fn wins_any_region(contestants: &[Named<'_>], name: &str) -> bool {
+    let regions = list_regions(contestants.iter().map(|(_, one)| *one));
+    regions
+        .into_iter()
+        .filter_map(|region| find_winners(contestants, region, MeasureId::Mean))
+        .any(|winners| winners.contains(&name))
+}
+
 /// Returns true if no sentence may say that the contestants do not differ.
 pub(super) fn differ(contestants: &[Named<'_>]) -> bool {
     describe_winners(contestants, MeasureId::Mean).is_some()

@@ -80,7 +80,8 @@ impl<'a> Series<'a> {
     }
 
     pub(crate) fn format_short_text(&self, width: usize) -> String {
-        let table = fit_text_table(&self.create_tables(), width);
+        let regions = regions::list_regions(self.list_results()).len();
+        let table = fit_text_table(&self.create_tables(), regions, width);
 
         let mut notes: Vec<String> = self.list_notes().collect();
         notes.extend(self.list_standings().list_caveats());
@@ -110,10 +111,17 @@ impl<'a> Series<'a> {
     }
 
     pub(crate) fn create_html_page(&self, charts: &[SeriesChart]) -> String {
+        let (of_regions, charts): (Vec<_>, Vec<_>) =
+            charts.iter().partition(|chart| chart.is_of_region);
+        let mut figures = charts.iter().map(|chart| format_html_figure(&chart.svg));
+
+        // The tables of several contestants fill screens, so the main charts come first.
         let mut content = format_html_answer(&self.state_result());
+        content.extend(figures.by_ref().take(2));
+
+        let regions = regions::list_regions(self.list_results()).len();
         for table in self.create_tables() {
-            content +=
-                &format_html_summary(&table, regions::list_regions(self.list_results()).len());
+            content += &format_html_summary(&table, regions);
         }
         for note in self
             .list_notes()
@@ -129,11 +137,6 @@ impl<'a> Series<'a> {
             self.describe_runs()
         ));
         content += &format_html_paragraphs(&paragraphs.join("\n\n"));
-
-        let (of_regions, charts): (Vec<_>, Vec<_>) =
-            charts.iter().partition(|chart| chart.is_of_region);
-        let mut figures = charts.iter().map(|chart| format_html_figure(&chart.svg));
-        content.extend(figures.by_ref().take(2));
 
         let further: String = figures.collect();
         if !further.is_empty() {
@@ -279,6 +282,14 @@ impl<'a> Series<'a> {
         let regions = regions::list_regions(self.list_results());
         let mut tables = Vec::new();
         for track in self.list_tracks() {
+            // Most protocols have no fast path.
+            let mut columns = columns.clone();
+            let is_reported = |column: Column| {
+                let mut results = track.results.iter().flatten();
+                results.any(|one| column.calculate_mean(one).is_some())
+            };
+            columns.retain(|column| !matches!(column, Column::Commit(_)) || is_reported(*column));
+
             let mut rows = vec![summary::format_heading(&track.name, &columns, &regions)];
             for (label, results) in labels.iter().zip(track.results) {
                 rows.extend(results.map(|one| summary::format_row(label, one, &columns, &regions)));

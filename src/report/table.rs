@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::palette::{FAINT, HEADING, style_text};
+use super::wrap::measure_width;
 use crate::history::shorten_text;
 
 #[doc(hidden)]
@@ -39,20 +40,21 @@ impl fmt::Display for Table {
         let label_width = self
             .rows
             .iter()
-            .map(|(label, ..)| label.chars().count())
+            .map(|(label, ..)| measure_width(label))
             .max()
             .unwrap_or(0);
         let mut widths = Vec::new();
         for (_, cells, _) in &self.rows {
             widths.resize(widths.len().max(cells.len()), MIN_WIDTH);
             for (width, cell) in widths.iter_mut().zip(cells) {
-                *width = cell.chars().count().max(*width);
+                *width = measure_width(cell).max(*width);
             }
         }
 
+        let pad = |text: &str, width: usize| " ".repeat(width - measure_width(text));
         for (label, cells, is_heading) in &self.rows {
-            let label = format!("{label:label_width$}");
-            let align = |(cell, &width): (&String, &usize)| format!("  {cell:>width$}");
+            let label = format!("{label}{}", pad(label, label_width));
+            let align = |(cell, &width): (&String, &usize)| format!("  {}{cell}", pad(cell, width));
             let cells: String = cells.iter().zip(&widths).map(align).collect();
 
             if !is_heading {

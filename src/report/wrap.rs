@@ -1,6 +1,7 @@
 //! Wraps text, so that each line fits a terminal.
 
 use anstream::adapter::strip_str;
+use unicode_width::UnicodeWidthStr;
 
 /// The width of text that does not go to a terminal.
 pub(crate) const DEFAULT_WIDTH: usize = 100;
@@ -62,9 +63,9 @@ fn wrap_words(start: &str, text: &str, width: usize, hanging: usize) -> String {
     wrapped.trim_end().to_owned()
 }
 
-/// Colour codes take no room.
-fn measure_width(text: &str) -> usize {
-    strip_str(text).map(|part| part.chars().count()).sum()
+/// Colour codes take no room, and a Chinese character takes two columns.
+pub(crate) fn measure_width(text: &str) -> usize {
+    strip_str(text).map(UnicodeWidthStr::width).sum()
 }
 
 /// Returns the offset of the last column that has enough room.

@@ -414,6 +414,10 @@ impl<'p> Decoder<'p> {
             .iter()
             .map(|element| match self.decode_text(element, expected)? {
                 name if Place::parse(name).is_some() => Some(name.to_owned()),
+                name if name.contains(Place::is_forbidden_character) => {
+                    let expected = "a place without spaces, quotes, colons and commas";
+                    self.report_unexpected_value(element, expected)
+                }
                 _ => self.report_unexpected_value(element, expected),
             });
 

@@ -146,3 +146,73 @@ fn region_without_operations_gets_a_note() {
         "{out}"
     );
 }
+
+#[test]
+fn winner_of_one_region_is_named_with_its_weaker_guarantee() {
+    let folder = create_folder();
+    let text = MIRRORED
+        .replace("epaxos", "raft")
+        .replace("count = 2", "count = 3");
+    folder.write(
+        "a.toml",
+        text.replace(r#""right","#, r#""right", raft.reads = "stale","#),
+    );
+
+    let out = folder
+        .atropos(&format!("{COMPARE} --set duration=3s"))
+        .with(0)
+        .out;
+    assert!(
+        find_answer(&out).contains("right in east; but the reads of right can be stale"),
+        "{out}"
+    );
+}
+
+#[test]
+fn wide_characters_keep_the_columns_aligned() {
+    let folder = create_folder();
+    let list_headings = || {
+        let out = folder.atropos(COMPARE).with(0).out;
+        String::from_iter(out.lines().filter(|line| line.starts_with("contestant")))
+    };
+
+    let narrow = list_headings();
+    folder.write("a.toml", MIRRORED.replace("east", "東京"));
+    assert!(narrow.contains("east"), "{narrow}");
+    assert_eq!(list_headings(), narrow.replace("east", "東京"));
+}
+
+#[test]
+fn error_names_the_characters_that_a_region_cannot_have() {
+    let folder = create_folder();
+    folder.write("a.toml", MIRRORED.replace("east", "far east"));
+
+    let err = folder.atropos(COMPARE).with(2).err;
+    assert!(err.contains("a place without spaces"), "{err}");
+}
+
+#[test]
+fn stall_by_large_values_points_to_the_bandwidth() {
+    let command = "run raft/leader-partition --set clients.value_bytes=1000000 --set network.bandwidth=100000";
+    let out = create_folder().atropos(command).with(1).unwrapped();
+    assert!(out.contains("the links may be overloaded"), "{out}");
+}
+
+#[test]
+fn series_has_the_fast_path_only_for_contestants_that_report_it() {
+    let folder = create_folder();
+    folder.write(
+        "a.toml",
+        MIRRORED.replace(r#""left","#, r#""left", protocol = "raft","#),
+    );
+
+    let out = folder
+        .atropos(&format!("{COMPARE} --vary clients.keys=1,2"))
+        .with(0)
+        .out;
+    let has_column = |name| {
+        out.lines()
+            .any(|line| line.starts_with(name) && line.contains("  fast path"))
+    };
+    assert!(has_column("right") && !has_column("left"), "{out}");
+}

@@ -273,11 +273,14 @@ impl PlaceLevel {
 impl Place {
     /// Parses a name such as `region/zone/rack`.
     pub fn parse(text: &str) -> Option<Self> {
-        let is_invalid = |c: char| c.is_whitespace() || c.is_control() || "\"'`:,".contains(c);
-        let is_word = |part: &str| !part.is_empty() && !part.contains(is_invalid);
+        let is_word = |part: &str| !part.is_empty() && !part.contains(Self::is_forbidden_character);
         let is_place =
             text.split('/').count() <= PlaceLevel::ALL.len() && text.split('/').all(is_word);
         is_place.then(|| Place(text.to_owned()))
+    }
+
+    pub(crate) fn is_forbidden_character(c: char) -> bool {
+        c.is_whitespace() || c.is_control() || "\"'`:,".contains(c)
     }
 
     /// Returns whether the place is a region, a zone or a rack.
