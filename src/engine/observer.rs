@@ -72,6 +72,10 @@ pub trait Observer<P: Process> {
     #[doc(hidden)]
     fn on_shutdown(&mut self, at: SimTime, node: NodeId) {}
 
+    /// Called when a host loses power. [`Happening::Crashed`] follows only if it `has_process`.
+    #[doc(hidden)]
+    fn on_host_crash(&mut self, at: SimTime, node: NodeId, has_process: bool) {}
+
     /// Called before the receiver of `link` handles the end of its connections with the sender.
     #[doc(hidden)]
     fn on_connection_closed(&mut self, at: SimTime, link: LinkId) {}

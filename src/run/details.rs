@@ -78,6 +78,11 @@ pub enum RunDetail<'a> {
         node: NodeId,
         writes_lost: u64,
     },
+    /// The host has lost power. `Crashed` follows only if it `has_process`.
+    HostCrashed {
+        node: NodeId,
+        has_process: bool,
+    },
     Started {
         node: NodeId,
     },

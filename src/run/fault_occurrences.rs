@@ -137,6 +137,15 @@ impl FaultRecorder {
         }
     }
 
+    /// A crash takes over from a `kill` or a `shutdown` of the node.
+    pub(super) fn record_host_crash(&mut self, at: SimTime, node: NodeId, has_process: bool) {
+        self.exiting.retain(|(other, _)| *other != node);
+        if !has_process {
+            self.end_faults_of_node(node, at);
+            self.push(Some(node), "crash", at, SimTime::MAX);
+        }
+    }
+
     /// If `node` is set, the fault ends no later than the next crash or restart of this node.
     fn push(&mut self, node: Option<NodeId>, kind: &'static str, at: SimTime, until: SimTime) {
         if self.recorded.len() < FaultOccurrence::MAX_RECORDED {

@@ -252,6 +252,12 @@ impl<P: Process, M: Monitor<P::Observation>> Observer<P> for RunObserver<'_, M> 
             .record_handler(at, node.into(), &ErasedHappening::Shutdown { node });
     }
 
+    fn on_host_crash(&mut self, at: SimTime, node: NodeId, has_process: bool) {
+        self.log.faults.record_host_crash(at, node, has_process);
+        self.log
+            .forward_detail(at, RunDetail::HostCrashed { node, has_process });
+    }
+
     fn on_connection_closed(&mut self, at: SimTime, link: LinkId) {
         self.log
             .record_handler(at, link.to, &ErasedHappening::Closed { link });

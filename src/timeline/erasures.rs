@@ -46,8 +46,9 @@ impl<'a> Explanation<'a> {
             Some(_) => "the memory",
             None => "the memory and the unsynced writes",
         };
+        let later = self.describe_crash_after_exit(index).unwrap_or_default();
         let text = format!(
-            "At {}, a {} erased {erased} of {}. Before that, {} had {} at {}.",
+            "At {}, a {} erased {erased} of {}{later}. Before that, {} had {} at {}.",
             format_time(at),
             fault.exit.unwrap_or(fault.kind),
             recording.label_lane(lane),
@@ -60,6 +61,23 @@ impl<'a> Explanation<'a> {
         let step = steps.position(|step| (step.time, step.lane, step.kind) == (at, lane, "crash"));
         self.add(0, text, step.map(Subject::Step));
         Some(())
+    }
+
+    /// The host of a real server keeps the unsynced writes of an ended process, until it crashes.
+    fn describe_crash_after_exit(&self, index: usize) -> Option<String> {
+        let (ended, later) = self.recording.faults[index..].split_first()?;
+        if !self.recording.has_servers || ended.exit.is_none() {
+            return None;
+        }
+
+        let next = later
+            .iter()
+            .find(|fault| fault.kind == "crash" && fault.lanes == ended.lanes)?;
+        let at = next.period.start;
+        let takes_over = next.exit.is_none() && at == ended.period.end;
+
+        (takes_over && Some(at) <= self.failed_at)
+            .then(|| format!(", and at {} a crash its unsynced writes", format_time(at)))
     }
 
     /// The strongest evidence comes first.

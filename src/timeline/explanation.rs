@@ -2,6 +2,7 @@
 //! highlights.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use super::answers::Reading;
 use super::debug_text::escape_control_characters;
@@ -46,8 +47,8 @@ pub(super) struct Explanation<'a> {
     cause_start: Option<SimTime>,
     /// False if the sentences show only the failure, or if the recording lacks a part of the run.
     is_cause_known: bool,
-    /// The index of the sentence that repeats the message of the check.
-    claim: Option<usize>,
+    /// The indices of the sentences that repeat the message of the check.
+    claim: Option<Range<usize>>,
     /// The page gives each gap between these times a similar width.
     pub(super) times: BTreeSet<SimTime>,
     pub(super) failed_at: Option<SimTime>,
@@ -123,7 +124,7 @@ impl<'a> Explanation<'a> {
         let has_reason =
             outcome.find_workload_violation().is_some() || explanation.is_unread_loss();
         if has_reason && !explanation.sentences.is_empty() {
-            explanation.claim = Some(0);
+            explanation.claim = Some(0..1);
         }
 
         // A panic without a time occurred while the history was checked.
@@ -367,30 +368,29 @@ impl<'a> Explanation<'a> {
 
     fn add_claim(&mut self, check: &CheckResult) {
         let detail = shorten_message(remove_time_prefix(check));
-        let mut claim = detail.as_str();
+        let (mut claim, mut further) = detail.split_once('\n').unwrap_or((detail.as_str(), ""));
         if check.name == LIVENESS || is_of_calm_phase(check) {
             // Further lines describe each node, as the explanation does.
-            claim = claim
-                .lines()
-                .next()
-                .unwrap_or_default()
-                .trim_end_matches('.');
+            further = "";
+            claim = claim.trim_end_matches('.');
         }
 
-        // A sentence has one line.
-        let claim = claim.replace('\n', "; ");
-        self.claim = Some(self.sentences.len());
+        let first = self.sentences.len();
         self.add(0, format!("`{}` is violated: {claim}.", check.name), None);
+        for line in further.lines().filter(|line| !line.trim().is_empty()) {
+            self.add(1, line.to_owned(), None);
+        }
+        self.claim = Some(first..self.sentences.len());
     }
 
     /// The details of the claim take its place.
     pub(super) fn remove_claim(&mut self) {
-        let Some(index) = self.claim.take() else {
+        let Some(claim) = self.claim.take() else {
             return;
         };
-        self.sentences.remove(index);
+        self.sentences.drain(claim.clone());
 
-        let later = self.sentences[index..].iter_mut();
+        let later = self.sentences[claim.start..].iter_mut();
         for detail in later.take_while(|sentence| sentence.depth > 0) {
             detail.depth -= 1;
         }

@@ -50,12 +50,14 @@ impl FaultPeriodRecorder {
                     begun.exit = exit;
                 }
             }
-            RunDetail::Started { node } => {
-                self.exiting.retain(|(other, _)| *other != node);
-                self.end(now, |fault| {
-                    fault.kind == "crash" && fault.lanes == [node.index()]
-                });
+            RunDetail::HostCrashed { node, has_process } => {
+                self.end_exit_or_crash(now, node);
+                if !has_process {
+                    let name = self.roles.name_by_id_and_role(node);
+                    self.begin("crash", now, None, &[node], format!("crash of {name}"));
+                }
             }
+            RunDetail::Started { node } => self.end_exit_or_crash(now, node),
             RunDetail::Paused { node, lasts } => {
                 let name = self.roles.name_by_id_and_role(node);
                 self.begin(
@@ -216,6 +218,13 @@ impl FaultPeriodRecorder {
             link_ends: None,
             exit: None,
             text,
+        });
+    }
+
+    fn end_exit_or_crash(&mut self, now: SimTime, node: NodeId) {
+        self.exiting.retain(|(other, _)| *other != node);
+        self.end(now, |fault| {
+            fault.kind == "crash" && fault.lanes == [node.index()]
         });
     }
 

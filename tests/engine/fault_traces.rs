@@ -5,6 +5,26 @@ use atropos::registry;
 use atropos::run::{TraceLine, Watcher};
 use atropos::scenario::{Source, read};
 
+fn ms(time: SimTime) -> u64 {
+    time.as_ns() / 1_000_000
+}
+
+fn list_occurrences(text: &[u8]) -> Vec<(&'static str, u64, u64)> {
+    let source = Source {
+        path: "strikes.toml",
+        name: "strikes".to_owned(),
+        text,
+    };
+    let scenario = read(source, &registry::specs()).unwrap();
+    let outcome = registry::run(&scenario, Seed(1), &mut ());
+
+    outcome
+        .strikes
+        .iter()
+        .map(|s| (s.kind, ms(s.at), ms(s.until)))
+        .collect()
+}
+
 /// `fault_occurrences` lists the faults that had an effect, with their actual end.
 #[test]
 fn fault_occurrences_match_the_run() {
@@ -27,19 +47,6 @@ fn fault_occurrences_match_the_run() {
             { kind = "heal", at = "2500ms" },
             { kind = "partition", isolate = 2, at = "2800ms" },
         ]"#;
-    let source = Source {
-        path: "strikes.toml",
-        name: "strikes".to_owned(),
-        text,
-    };
-    let scenario = read(source, &registry::specs()).unwrap();
-    let outcome = registry::run(&scenario, Seed(1), &mut ());
-    let ms = |time: SimTime| time.as_ns() / 1_000_000;
-    let occurrences: Vec<_> = outcome
-        .strikes
-        .iter()
-        .map(|s| (s.kind, ms(s.at), ms(s.until)))
-        .collect();
 
     let stays = ms(SimTime::MAX);
     let expected = [
@@ -52,7 +59,33 @@ fn fault_occurrences_match_the_run() {
         ("partition", 2_800, stays),
     ];
 
-    assert_eq!(occurrences, expected);
+    assert_eq!(list_occurrences(text), expected);
+}
+
+#[test]
+fn crash_takes_over_from_a_kill_or_a_shutdown() {
+    let text = br#"
+        protocol = "raft"
+        nodes = 3
+        duration = "3s"
+        faults = [
+            { kind = "kill", target = 0, at = "500ms", for = "300ms" },
+            { kind = "crash", target = 0, at = "600ms" },
+            # Skipped: the host is already down.
+            { kind = "crash", target = 0, at = "700ms" },
+            # The paused process cannot handle the signal.
+            { kind = "pause", target = 1, at = "1s", for = "900ms" },
+            { kind = "shutdown", target = 1, at = "1100ms", for = "400ms" },
+            { kind = "crash", target = 1, at = "1200ms" },
+        ]"#;
+    let expected = [
+        ("kill", 500, 600),
+        ("crash", 600, 800),
+        ("pause", 1_000, 1_200),
+        ("crash", 1_200, 1_500),
+    ];
+
+    assert_eq!(list_occurrences(text), expected);
 }
 
 /// Lines of the trace at the start and end of faults, with their time in ms.

@@ -87,8 +87,10 @@ impl<P: Process, C> World<P, C> {
         observer: &mut impl Observer<P>,
     ) {
         let env = &mut self.core.env;
-        if self.core.nodes[node.index()].is_up() || env.exits.has_exited(node) {
+        let has_process = self.core.nodes[node.index()].is_up();
+        if has_process || env.exits.has_exited(node) {
             env.exits.count_host_crash(node, env.now);
+            observer.on_host_crash(env.now, node, has_process);
         }
 
         self.end_process(node, wait, observer);

@@ -151,3 +151,33 @@ fn log_names_the_syncs_that_would_have_kept_a_new_file() {
         );
     }
 }
+
+#[test]
+fn explanation_names_a_crash_after_a_kill() {
+    let faults = describe_fault("kill", "target = 0; at = '700ms'; for = '200ms'")
+        + &describe_fault("crash", "target = 0; at = '800ms'");
+    let folder = create_ready_store(1, "processes = ['{{ bin }} serve no-sync']", &faults);
+
+    let mut texts = (0..8).map(|seed| {
+        folder
+            .atropos(&format!("run test.toml --seed {seed} --verbose"))
+            .unwrapped()
+    });
+    let text = texts.find(|text| text.contains("a kill erased")).unwrap();
+
+    for part in [
+        "the memory of n0, and at 0.8s a crash its unsynced writes.",
+        "From 0.7s to 0.8s: end of the process of n0.",
+        "From 0.8s to 0.9s: crash of n0.",
+    ] {
+        assert!(text.contains(part), "{part}\n{text}");
+    }
+}
+
+#[test]
+fn shrunk_exit_keeps_the_lines_of_its_log_apart() {
+    let folder = create_restart("", "echo broken >&2; exit 1");
+    let text = folder.atropos("shrink test.toml --effort 1").with(0).out;
+
+    assert!(text.lines().any(|line| line.trim() == "| broken"), "{text}");
+}

@@ -107,7 +107,7 @@ fn violation_in_the_extra_time_has_its_history() {
     assert_contains_in_order(
         &text,
         &[
-            "has aborted it; this happened in the extra time",
+            "has aborted it.\n    this happened in the extra time",
             "This observation violates the invariant.",
         ],
     );
