@@ -11,83 +11,43 @@ pub const TICK: SimDuration = SimDuration::from_ms(10);
 /// With this interval, connections retransmit as on Linux.
 pub const CONNECTION_TICK: SimDuration = SimDuration::from_ms(100);
 
-#[derive(Clone, Copy, Debug)]
-pub struct Config {
-    pub nodes: u32,
-    pub has_connections: bool,
-    pub max_resends: u32,
-    pub election_ticks: u64,
-    pub resend_ticks: u64,
-    pub batch_size: usize,
-    pub forwards: bool,
-    /// The library takes no snapshots if this number is 0.
-    pub snapshot_after: usize,
-    pub max_sessions: usize,
-}
-
 const TIMEOUT: KeyKind = KeyKind::Duration {
     min: TICK,
     max: SimDuration::from_secs(3_600),
 };
 
-pub const KEYS: &[Key] = &[
-    Key::new(
-        "connections",
-        KeyKind::Bool,
-        "If true, nodes use connections as with TCP, which deliver messages in order until they \
-         break. If false, the library receives all messages, even late ones.",
-    )
-    .with_default("true"),
-    Key::new(
-        "max_resends",
-        KeyKind::count(0..=15, "retransmissions"),
-        "Number of unanswered retransmissions after which a connection breaks. With 0, it breaks \
-         after at most 300 ms without an acknowledgement, and with 2 after at most 1.7 s.",
-    )
-    .with_default("2"),
-    Key::new(
-        "election_timeout",
-        TIMEOUT,
-        "Duration of a heartbeat round. A node looks for a new leader if the leader does not \
-         respond within a round.",
-    )
-    .with_default("\"200ms\""),
-    Key::new(
-        "resend_timeout",
-        TIMEOUT,
-        "Time after which a node sends unanswered messages again.",
-    )
-    .with_default("\"500ms\""),
-    Key::new(
-        "batch_size",
-        KeyKind::count(1..=1_000_000, "entries"),
-        "Number of entries that a node collects before it writes and sends them. A tick also \
-         ends a batch.",
-    )
-    .with_default("1"),
-    Key::new(
-        "forward",
-        KeyKind::Bool,
-        "If true, followers forward requests to the leader. If false, they redirect the client.",
-    )
-    .with_default("false"),
-    Key::new(
-        "snapshot_after",
-        KeyKind::count(0..=1_000_000_000, "entries"),
-        "Number of decided entries between two snapshots. With 0, nodes take no snapshots.",
-    )
-    .with_default("0"),
-    Key::new(
-        "max_sessions",
-        KeyKind::count(1..=1_000_000, "sessions"),
-        "Maximum number of open client sessions. Opening another one ends the least recently \
-         used session.",
-    )
-    .with_default("4096"),
-];
+settings! {
+    #[derive(Clone, Copy, Debug)]
+    pub struct Config {
+        /// The size of the cluster.
+        pub nodes: u32 => nodes;
+        /// If true, nodes use connections as with TCP, which deliver messages in order until they
+        /// break. If false, the library receives all messages, even late ones.
+        #[draw(never = "the library requires ordered messages")]
+        pub has_connections as connections: bool = true;
+        /// Number of unanswered retransmissions after which a connection breaks. With 0, it breaks
+        /// after at most 300 ms without an acknowledgement, and with 2 after at most 1.7 s.
+        pub max_resends: u32 = 2, KeyKind::count(0..=15, "retransmissions");
+        /// Duration of a heartbeat round. A node looks for a new leader if the leader does not
+        /// respond within a round.
+        pub election_timeout: SimDuration = "200ms", TIMEOUT;
+        /// Time after which a node sends unanswered messages again.
+        pub resend_timeout: SimDuration = "500ms", TIMEOUT;
+        /// Number of entries that a node collects before it writes and sends them. A tick also
+        /// ends a batch.
+        pub batch_size: usize = 1, KeyKind::count(1..=1_000_000, "entries");
+        /// If true, followers forward requests to the leader. If false, they redirect the client.
+        pub forwards as forward: bool = false;
+        /// Number of decided entries between two snapshots. With 0, nodes take no snapshots.
+        #[draw(never = "the library then loses entries, as in scenarios/snapshots.toml")]
+        pub snapshot_after: usize = 0, KeyKind::count(0..=1_000_000_000, "entries");
+        /// Maximum number of open client sessions. Opening another one ends the least recently
+        /// used session.
+        pub max_sessions: usize = 4096, KeyKind::count(1..=1_000_000, "sessions");
+    }
+    pub fn read(settings: &Settings, nodes: u32) -> Self;
+}
 
-/// Swarm tests take no snapshots, because the library then loses entries: see
-/// `scenarios/snapshots.toml`.
 pub const VARIATIONS: &[Variation] = &[
     Variation::new(
         "election_timeout",
@@ -114,36 +74,20 @@ pub const VARIATIONS: &[Variation] = &[
     ),
 ];
 
-impl Config {
-    pub fn read(settings: &Settings, nodes: u32) -> Self {
-        let count = |key| settings.count(key).expect("the key has a default") as usize;
-        let ticks = |key| {
-            let timeout = settings.duration(key).expect("the key has a default");
-            timeout.as_ns().div_ceil(TICK.as_ns())
-        };
-
-        Config {
-            nodes,
-            has_connections: settings.bool("connections").expect("the key has a default"),
-            max_resends: count("max_resends") as u32,
-            election_ticks: ticks("election_timeout"),
-            resend_ticks: ticks("resend_timeout"),
-            batch_size: count("batch_size"),
-            forwards: settings.bool("forward").expect("the key has a default"),
-            snapshot_after: count("snapshot_after"),
-            max_sessions: count("max_sessions"),
-        }
-    }
+pub fn count_ticks(timeout: SimDuration) -> u64 {
+    timeout.as_ns().div_ceil(TICK.as_ns())
 }
 
 pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     const HEARTBEAT_BYTES: u64 = 64;
     const HANDSHAKE_BYTES: u64 = 40;
 
-    let timeout = settings
-        .duration("election_timeout")
-        .expect("the key has a default");
-    let has_connections = settings.bool("connections") == Some(true);
+    let Config {
+        election_timeout,
+        has_connections,
+        max_resends,
+        ..
+    } = Config::read(settings, around.nodes.unwrap_or(1));
     let mut problems = around.declare_effects(|effects| {
         effects.require(has_connections, "`connections` is false", ["max_resends"]);
     });
@@ -157,17 +101,14 @@ pub fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyP
 
     if let Some(trip) = around
         .min_round_trip(HEARTBEAT_BYTES)
-        .filter(|trip| trip.total() >= timeout)
+        .filter(|trip| trip.total() >= election_timeout)
     {
         let message = "no leader can be elected: heartbeats take longer than `election_timeout`";
         let culprit = trip.find_key_with_longest_delay();
         problems.push(KeyProblem::new("election_timeout", message).conflicting_with(culprit));
     }
 
-    let max_resends = settings
-        .count("max_resends")
-        .expect("the key has a default");
-    let connection = Connection::<()>::new(0).with_max_resends(max_resends as u32);
+    let connection = Connection::<()>::new(0).with_max_resends(max_resends);
     let handshake_timeout_ns = connection.timeout_ticks() * CONNECTION_TICK.as_ns();
 
     if let Some(trip) = around

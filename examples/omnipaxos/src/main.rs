@@ -24,8 +24,8 @@ const OMNIPAXOS: Protocol = {
         "The library omnipaxos 0.2.4: a replicated log with an elected leader.",
         run,
     )
-    .with_keys(config::KEYS)
-    .with_variations(config::VARIATIONS)
+    .with_keys(Config::KEYS)
+    .with_variations(concat_slices![config::VARIATIONS, Config::DRAWS])
     .with_validation(config::validate)
     .with_tolerated_faults(TOLERATED_FAULTS)
     .with_checks(concat_slices![LogMonitors::CHECKS, run::CHECKS]);
@@ -89,6 +89,7 @@ mod tests {
         for name in [
             "broken-connections",
             "snapshots",
+            "lone-promise",
             "late-accept-sync",
             "late-prepare-request",
         ] {

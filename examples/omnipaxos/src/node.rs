@@ -17,7 +17,7 @@ use omnipaxos::messages::sequence_paxos::PaxosMsg;
 use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, OmniPaxosConfig, ServerConfig};
 
-use crate::config::{CONNECTION_TICK, Config, TICK};
+use crate::config::{CONNECTION_TICK, Config, TICK, count_ticks};
 use crate::disk::{Record, SharedDisk};
 use crate::entry::{Command, Entry};
 use crate::message::{Message, Packet};
@@ -495,8 +495,8 @@ fn create_library<const SNAPSHOTS: bool>(
     };
     let server_config = ServerConfig {
         pid: library_id(node),
-        election_tick_timeout: config.election_ticks,
-        resend_message_tick_timeout: config.resend_ticks,
+        election_tick_timeout: count_ticks(config.election_timeout),
+        resend_message_tick_timeout: count_ticks(config.resend_timeout),
         flush_batch_tick_timeout: 1,
         batch_size: config.batch_size,
         buffer_size: 16,

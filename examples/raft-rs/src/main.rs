@@ -21,7 +21,7 @@ use atropos::run;
 
 use message::Message;
 use node::Node;
-use settings::Config;
+use settings::{Config, Table};
 
 /// The library relies on its disk. It has no protection against damaged or lost records. Random
 /// faults contain no admin commands, so that existing seeds keep their results.
@@ -37,8 +37,8 @@ const RAFT_RS: Protocol = {
         "Raft of the library `raft` 0.7.0, which TiKV uses.",
         run,
     )
-    .with_keys(settings::KEYS)
-    .with_variations(settings::VARIATIONS)
+    .with_keys(Table::KEYS)
+    .with_variations(concat_slices![settings::VARIATIONS, Table::DRAWS])
     .with_validation(settings::validate)
     .with_admin_commands(admin::COMMANDS)
     .with_tolerated_faults(TOLERATED_FAULTS)

@@ -5,6 +5,7 @@ use atropos::base::keys::{
 };
 use atropos::base::{NodeId, SimDuration};
 use atropos::scenario::ValidationContext;
+use atropos::{choices, settings};
 use raft::ReadOnlyOption;
 use raft::eraftpb::{ConfChangeTransition, ConfState};
 
@@ -29,140 +30,73 @@ pub struct Config {
     pub max_sessions: usize,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum LeaderRemoval {
-    Transfer,
-    StepDown,
-    Stay,
+choices! {
+    pub enum LeaderRemoval {
+        /// The leader first transfers leadership.
+        Transfer = "transfer",
+        /// The leader steps down when it applies its removal.
+        StepDown = "step-down",
+        /// The leader does nothing.
+        Stay = "stay",
+    }
 }
 
-pub const KEYS: &[Key] = &[
-    Key::new(
-        "tick",
-        KeyKind::TIMEOUT,
-        "Interval between two ticks of the library.",
-    )
-    .with_default("\"10ms\""),
-    count(
-        "election_tick",
-        2..=100_000,
-        "ticks",
-        "15",
-        "Shortest election timeout. The longest is almost twice as long.",
-    ),
-    count(
-        "heartbeat_tick",
-        1..=100_000,
-        "ticks",
-        "5",
-        "Interval between a leader's heartbeats.",
-    ),
-    count(
-        "max_size_per_msg",
-        0..=1_000_000_000,
-        "bytes",
-        "4096",
-        "Maximum size of the entries in one message. With 0, each message contains one entry.",
-    ),
-    count(
-        "max_inflight_msgs",
-        1..=1_000_000,
-        "messages",
-        "256",
-        "Maximum number of unacknowledged messages to a follower.",
-    ),
-    Key::new(
-        "pre_vote",
-        KeyKind::Bool,
-        "If true, a node first asks whether it would win an election.",
-    )
-    .with_default("false"),
-    Key::new(
-        "check_quorum",
-        KeyKind::Bool,
-        "If true, a leader without responses from a majority steps down.",
-    )
-    .with_default("false"),
-    Key::new(
-        "reads",
-        KeyKind::Choice(&["safe", "lease"]),
-        "`safe`: the leader confirms each read with a majority. `lease`: the leader answers \
-         alone; this turns `check_quorum` on.",
-    )
-    .with_default("\"safe\""),
-    count(
-        "snapshot_after",
-        1..=1_000_000_000,
-        "entries",
-        "10000",
-        "Number of entries between two snapshots of a node.",
-    ),
-    count(
-        "snapshot_keep",
-        0..=1_000_000_000,
-        "entries",
-        "1000",
-        "Number of entries covered by the snapshot that stay in the log.",
-    ),
-    count(
-        "max_sessions",
-        1..=1_000_000,
-        "sessions",
-        "4096",
-        "Maximum number of open client sessions.",
-    ),
-    Key::new(
-        "voters",
-        KeyKind::count(1..=1_000_000, "nodes"),
-        "Number of initial voters, which are the first nodes. The other nodes are spares. By \
-         default, all nodes vote.",
-    ),
-    Key::new(
-        "membership",
-        KeyKind::Choice(&["joint", "single"]),
-        "`joint`: the voters change through a joint configuration. `single`: each change adds or \
-         removes one voter.",
-    )
-    .with_default("\"joint\""),
-    Key::new(
-        "auto_leave",
-        KeyKind::Bool,
-        "If true, the library leaves a joint configuration by itself. If false, the leader \
-         proposes an empty change.",
-    )
-    .with_default("true"),
-    Key::new(
-        "leader_removal",
-        KeyKind::Choice(&["transfer", "step-down", "stay"]),
-        "`step-down`: a leader steps down when it applies its own removal. `transfer`: it first \
-         transfers leadership, and drops the change if the transfer fails. `stay`: no \
-         workaround; the library can panic.",
-    )
-    .with_default("\"transfer\""),
-    Key::new(
-        "priorities",
-        KeyKind::NodeGroups,
-        "Groups of nodes, from the highest election priority to the lowest. Nodes in no group \
-         belong to the last group. By default, all priorities are equal.",
-    ),
-    Key::new(
-        "skip_term_zero",
-        KeyKind::Bool,
-        "If true, nodes with `priorities` start in term 1. In term 0, the library panics when it \
-         rejects a pre-vote.",
-    )
-    .with_default("true"),
-];
-
-const fn count(
-    name: &'static str,
-    range: std::ops::RangeInclusive<u64>,
-    unit: &'static str,
-    default: &'static str,
-    doc: &'static str,
-) -> Key {
-    Key::new(name, KeyKind::count(range, unit), doc).with_default(default)
+settings! {
+    /// The keys as the scenario has them.
+    pub struct Table {
+        /// Interval between two ticks of the library.
+        tick: SimDuration = "10ms", KeyKind::TIMEOUT;
+        /// Shortest election timeout. The longest is almost twice as long.
+        election_tick: usize = 15, KeyKind::count(2..=100_000, "ticks");
+        /// Interval between a leader's heartbeats.
+        heartbeat_tick: usize = 5, KeyKind::count(1..=100_000, "ticks");
+        /// Maximum size of the entries in one message. With 0, each message contains one entry.
+        max_size_per_msg: u64 = 4096, KeyKind::count(0..=1_000_000_000, "bytes");
+        /// Maximum number of unacknowledged messages to a follower.
+        max_inflight_msgs: usize = 256, KeyKind::count(1..=1_000_000, "messages");
+        /// If true, a node first asks whether it would win an election.
+        pre_vote: bool = false;
+        /// If true, a leader without responses from a majority steps down.
+        check_quorum: bool = false;
+        /// `safe`: the leader confirms each read with a majority. `lease`: the leader answers
+        /// alone; this turns `check_quorum` on.
+        #[draw(never = "leases return stale values, as in scenarios/lease.toml")]
+        reads: String = "safe", KeyKind::Choice(&["safe", "lease"]);
+        /// Number of entries between two snapshots of a node.
+        snapshot_after: u64 = 10000, KeyKind::count(1..=1_000_000_000, "entries");
+        /// Number of entries covered by the snapshot that stay in the log.
+        snapshot_keep: u64 = 1000, KeyKind::count(0..=1_000_000_000, "entries");
+        /// Maximum number of open client sessions.
+        max_sessions: usize = 4096, KeyKind::count(1..=1_000_000, "sessions");
+        /// Number of initial voters, which are the first nodes. The other nodes are spares. By
+        /// default, all nodes vote.
+        voters: Option<u32> = None, KeyKind::count(1..=1_000_000, "nodes");
+        /// `joint`: the voters change through a joint configuration. `single`: each change adds or
+        /// removes one voter.
+        membership: String = "joint", KeyKind::Choice(&["joint", "single"]);
+        /// If true, the library leaves a joint configuration by itself. If false, the leader
+        /// proposes an empty change.
+        auto_leave: bool = true;
+        /// `step-down`: a leader steps down when it applies its own removal. `transfer`: it first
+        /// transfers leadership, and drops the change if the transfer fails. `stay`: no
+        /// workaround; the library can panic.
+        leader_removal: LeaderRemoval = "transfer";
+        /// The groups of nodes, which have no type of setting.
+        priorities: Option<Vec<Vec<NodeId>>> => settings.node_groups(PRIORITIES.name), &[PRIORITIES];
+        /// If true, nodes with `priorities` start in term 1. In term 0, the library panics when it
+        /// rejects a pre-vote.
+        #[draw(never = "the library then panics, as in scenarios/priority-term-zero.toml")]
+        skip_term_zero: bool = true;
+    }
+    fn read(settings: &Settings) -> Self;
 }
+
+const PRIORITIES: Key = Key::new(
+    "priorities",
+    KeyKind::NodeGroups,
+    "Groups of nodes, from the highest election priority to the lowest. Nodes in no group belong \
+     to the last group. By default, all priorities are equal.",
+);
 
 pub const VARIATIONS: &[Variation] = &[
     Variation::new(
@@ -199,30 +133,16 @@ pub const VARIATIONS: &[Variation] = &[
 
 impl Config {
     pub fn read(settings: &Settings, nodes: u32) -> Self {
-        // A key with an invalid value is unset.
-        let count = |name: &str| {
-            let default = || {
-                KEYS.iter()
-                    .find(|key| key.name == name)?
-                    .default?
-                    .parse()
-                    .ok()
-            };
+        let table = Table::read(settings);
 
-            settings
-                .count(name)
-                .or_else(default)
-                .unwrap_or_else(|| panic!("`{name}` has no default"))
-        };
-
-        let has_lease = settings.text("reads").is_some_and(|reads| reads == "lease");
+        let has_lease = table.reads == "lease";
         let library = raft::Config {
-            election_tick: count("election_tick") as usize,
-            heartbeat_tick: count("heartbeat_tick") as usize,
-            max_size_per_msg: count("max_size_per_msg"),
-            max_inflight_msgs: count("max_inflight_msgs") as usize,
-            pre_vote: settings.bool("pre_vote").unwrap_or(false),
-            check_quorum: has_lease || settings.bool("check_quorum").unwrap_or(false),
+            election_tick: table.election_tick,
+            heartbeat_tick: table.heartbeat_tick,
+            max_size_per_msg: table.max_size_per_msg,
+            max_inflight_msgs: table.max_inflight_msgs,
+            pre_vote: table.pre_vote,
+            check_quorum: has_lease || table.check_quorum,
             read_only_option: if has_lease {
                 ReadOnlyOption::LeaseBased
             } else {
@@ -231,40 +151,26 @@ impl Config {
             ..raft::Config::default()
         };
 
-        let transition = match (
-            settings.text("membership").as_deref(),
-            settings.bool("auto_leave"),
-        ) {
-            (Some("single"), _) => ConfChangeTransition::Auto,
-            (_, Some(false)) => ConfChangeTransition::Explicit,
-            _ => ConfChangeTransition::Implicit,
+        let transition = match (table.membership.as_str(), table.auto_leave) {
+            ("single", _) => ConfChangeTransition::Auto,
+            (_, false) => ConfChangeTransition::Explicit,
+            (_, true) => ConfChangeTransition::Implicit,
         };
 
-        let leader_removal = match settings.text("leader_removal").as_deref() {
-            Some("step-down") => LeaderRemoval::StepDown,
-            Some("stay") => LeaderRemoval::Stay,
-            _ => LeaderRemoval::Transfer,
-        };
-
-        let priorities = settings.node_groups("priorities").unwrap_or_default();
-        let skips_term_zero =
-            !priorities.is_empty() && settings.bool("skip_term_zero").unwrap_or(true);
+        let priorities = table.priorities.unwrap_or_default();
+        let skips_term_zero = !priorities.is_empty() && table.skip_term_zero;
         Config {
             nodes,
-            voters: settings
-                .count("voters")
-                .map_or(nodes, |voters| voters as u32),
+            voters: table.voters.unwrap_or(nodes),
             transition,
-            leader_removal,
+            leader_removal: table.leader_removal,
             priorities,
             initial_term: u64::from(skips_term_zero),
-            tick: settings
-                .duration("tick")
-                .unwrap_or(SimDuration::from_ms(10)),
+            tick: table.tick,
             library,
-            snapshot_after: count("snapshot_after"),
-            snapshot_keep: count("snapshot_keep"),
-            max_sessions: count("max_sessions") as usize,
+            snapshot_after: table.snapshot_after,
+            snapshot_keep: table.snapshot_keep,
+            max_sessions: table.max_sessions,
         }
     }
 
