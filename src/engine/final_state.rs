@@ -63,7 +63,7 @@ impl<P: Process, C> World<P, C> {
         damages == 0 && disks.all(|writes| writes.disk.has_all_synced_writes(env.now))
     }
 
-    fn is_restart_scheduled(&self, node: NodeId) -> bool {
+    pub(super) fn is_restart_scheduled(&self, node: NodeId) -> bool {
         let current = (node, self.core.nodes[node.index()].incarnation);
         self.core.events.iter().any(|event| match *event {
             Event::Fault(FaultEvent::Restart { node, incarnation }) => {

@@ -88,6 +88,28 @@ fn crash_takes_over_from_a_kill_or_a_shutdown() {
     assert_eq!(list_occurrences(text), expected);
 }
 
+#[test]
+fn crash_restarts_a_killed_node_that_has_no_scheduled_restart() {
+    let text = br#"
+        protocol = "raft"
+        nodes = 3
+        duration = "3s"
+        faults = [
+            { kind = "kill", target = 0, at = "500ms" },
+            { kind = "crash", target = 0, at = "600ms", for = "100ms" },
+            { kind = "kill", target = 1, at = "1s", for = "500ms" },
+            { kind = "crash", target = 1, at = "1100ms", for = "100ms" },
+        ]"#;
+    let expected = [
+        ("kill", 500, 600),
+        ("crash", 600, 700),
+        ("kill", 1_000, 1_100),
+        ("crash", 1_100, 1_500),
+    ];
+
+    assert_eq!(list_occurrences(text), expected);
+}
+
 /// Lines of the trace at the start and end of faults, with their time in ms.
 #[derive(Default)]
 struct FaultLines(Vec<(u64, &'static str, String, String)>);

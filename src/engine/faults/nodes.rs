@@ -79,7 +79,8 @@ impl<P: Process, C> World<P, C> {
         }
     }
 
-    /// If `wait` is set, the node restarts after this duration.
+    /// If `wait` is set, the node restarts after this duration. A killed node keeps a restart that
+    /// is already scheduled.
     pub(super) fn crash_node(
         &mut self,
         node: NodeId,
@@ -88,13 +89,20 @@ impl<P: Process, C> World<P, C> {
     ) {
         let env = &mut self.core.env;
         let has_process = self.core.nodes[node.index()].is_up();
-        if has_process || env.exits.has_exited(node) {
+        let has_exited = env.exits.has_exited(node);
+        if has_process || has_exited {
             env.exits.count_host_crash(node, env.now);
             observer.on_host_crash(env.now, node, has_process);
         }
 
         self.end_process(node, wait, observer);
         self.core.lose_untransmitted_messages(node, observer);
+
+        if has_exited && !self.is_restart_scheduled(node) {
+            let incarnation = self.core.nodes[node.index()].incarnation;
+            self.core
+                .schedule_fault_event(wait, FaultEvent::Restart { node, incarnation });
+        }
     }
 
     /// The unsynced writes are lost, unless the caller has written them.
@@ -271,7 +279,7 @@ impl<P: Process, C> World<P, C> {
         );
     }
 
-    /// If the node is already down, the loss of its disk does not change the time of its restart.
+    /// If the node is already down, the loss of its disk does not move a scheduled restart.
     fn replace_disk<O: Observer<P>>(
         &mut self,
         node: NodeId,
