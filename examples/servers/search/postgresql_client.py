@@ -1,9 +1,13 @@
 #!/usr/bin/python3
 """Keeps lists, a set or accounts in tables of PostgreSQL, at the level SERIALIZABLE."""
 
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
+
+# psycopg2 works without this module, whose import would be a quarter of each client's start.
+sys.modules["ssl"] = None  # type: ignore[assignment]
 
 import psycopg2
 from atropos_client import Aborted, serve
