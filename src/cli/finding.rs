@@ -15,7 +15,7 @@ use crate::history::write_jsonl_with_errors;
 use crate::report::{FileBatch, remove_old_files};
 use crate::run::Outcome;
 use crate::scenario::Scenario;
-use crate::scenario::toml_strings::replace_strings;
+use crate::scenario::toml_strings::{replace_strings, unfold_strings};
 
 pub(super) const FOLDER: &str = "finding";
 const MAX_VERSION_LINES: usize = 6;
@@ -43,6 +43,7 @@ impl Finding<'_> {
             Some(file.to_string_lossy().into_owned())
         });
         let text = copy_referenced_files(&text, self.scenario, self.files, &mut batch)?;
+        let text = unfold_strings(&text);
         batch.write("scenario.toml", |out| out.write_all(text.as_bytes()))?;
 
         let history = &self.run.history;
@@ -105,11 +106,9 @@ impl Finding<'_> {
     fn describe<'n>(&self, programs: impl Iterator<Item = &'n String>) -> String {
         let Finding { run, scenario, .. } = self;
         let violation = run.violation().map(|check| {
-            format!(
-                "{}: {}",
-                check.name,
-                check.detail.as_deref().unwrap_or_default()
-            )
+            // The explanation has the further lines.
+            let detail = check.detail.iter().flat_map(|text| text.lines()).next();
+            format!("{}: {}", check.name, detail.unwrap_or_default())
         });
 
         let programs = Vec::from_iter(programs.map(String::as_str));
@@ -129,39 +128,49 @@ impl Finding<'_> {
              driver of its client, and run this in this folder:\n\n\
              ```sh\natropos run scenario.toml\n```\n\n\
              The same executables, `PATH` and `HOME` give the same run. With others, try more seeds: \
-             `atropos sweep scenario.toml --seeds 0..100`.\n\n\
+             `atropos sweep scenario.toml --seeds 0..100`. The scenario expects its failure. Without \
+             that, it can have too few operations for the verdict `valid`, and then ends as \
+             `unknown`.\n\n\
              This folder has copies of these programs:\n\n\
              {programs}\n\
              ## Versions\n\n\
-             These are the version of atropos, and the lines in which the servers name theirs:\n\n\
-             {versions}",
+             These are the version of atropos, and any lines in which the servers name theirs:\n\n\
+             {versions}\n\
+             Add the version of the driver, and any other that is missing, before you hand this over.\n",
             name = scenario.name,
-            violation = quote_as_block(violation.iter().flat_map(|text| text.lines())),
+            violation = quote_as_block(violation.as_deref().into_iter()),
             explanation = quote_as_block(self.explanation.iter().map(String::as_str)),
             programs = quote_as_block(programs.into_iter()),
             versions = quote_as_block(versions.iter().map(String::as_str)),
         )
     }
 
-    /// Servers name their version when they start, in no common form.
     fn list_lines_with_versions(&self) -> Vec<String> {
-        let has_version = |line: &&str| {
-            let lower = line.to_lowercase();
-            let is_number =
-                |word: &str| word.trim_matches('.').contains('.') && !word.contains(':');
-            let mut words = line.split(|c: char| !c.is_ascii_digit() && c != '.' && c != ':');
-
-            (lower.contains("version") || lower.contains("starting")) && words.any(is_number)
-        };
-
         let logs = self.run.program.iter().filter_map(|one| one.logs.first());
         let mut forms = BTreeSet::new();
         let is_new = |line: &&str| forms.insert(line.replace(|c: char| c.is_ascii_digit(), ""));
 
         let lines = logs.flat_map(NodeLog::list_lines);
-        let lines = lines.filter(has_version).filter(is_new);
+        let lines = lines.filter(|line| has_version(line)).filter(is_new);
         lines.take(MAX_VERSION_LINES).map(str::to_owned).collect()
     }
+}
+
+/// Servers name their version when they start, in no common form. Three short numbers suffice, as in
+/// `2.6.0`. Two can also be a time, so they need a telling word in their line.
+fn has_version(line: &str) -> bool {
+    let lower = line.to_lowercase();
+    let has_telling_word = lower.contains("version") || lower.contains("starting");
+
+    let is_version = |word: &str| {
+        let numbers = Vec::from_iter(word.trim_matches('.').split('.'));
+        let are_short = numbers.iter().all(|one| (1..=2).contains(&one.len()));
+
+        (numbers.len() == 3 && are_short) || (numbers.len() > 1 && has_telling_word)
+    };
+
+    let words = line.split(|c: char| !c.is_ascii_digit() && c != '.' && c != ':');
+    words.filter(|word| !word.contains(':')).any(is_version)
 }
 
 /// A copy of a program with an absolute path would lack its libraries.
@@ -233,6 +242,22 @@ fn quote_as_block<'a>(lines: impl Iterator<Item = &'a str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn versions_differ_from_times_and_addresses() {
+        let cases = [
+            ("00:00:00.167 main C> Tarantool 2.6.0-0-g47aa4e01e", true),
+            ("LOG:  starting PostgreSQL 18.6 on x86_64", true),
+            ("Server version 1.2.", true),
+            ("00:00:00.167 starting the recovery", false),
+            ("a process listens on 10.1.0.2", false),
+            ("01.01.2026 took 1.5 s", false),
+        ];
+
+        for (line, expected) in cases {
+            assert_eq!(has_version(line), expected, "{line}");
+        }
+    }
 
     #[test]
     fn only_imported_scripts_are_handed_over() {

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
+use toml_writer::{ToTomlValue, TomlStringBuilder};
 
 use crate::base::SortIndirectly;
 use crate::base::keys::quote_for_toml;
@@ -21,6 +22,21 @@ pub(crate) fn replace_strings(
     text: &str,
     replace: &mut dyn FnMut(&TomlString) -> Option<String>,
 ) -> String {
+    rewrite_strings(text, &mut |string| {
+        replace(string).map(|new| quote_for_toml(&new))
+    })
+}
+
+/// Writes each string that has line breaks in several lines.
+pub(crate) fn unfold_strings(text: &str) -> String {
+    rewrite_strings(text, &mut |TomlString { value, .. }| {
+        let unfolded = TomlStringBuilder::new(value).as_ml_basic();
+        value.contains('\n').then(|| unfolded.to_toml_value())
+    })
+}
+
+/// `rewrite` returns a string with its quotes.
+fn rewrite_strings(text: &str, rewrite: &mut dyn FnMut(&TomlString) -> Option<String>) -> String {
     let (root, _) = DeTable::parse_recoverable(text);
     let mut strings = Vec::new();
     collect_strings_of_table(root.get_ref(), &mut strings);
@@ -30,8 +46,8 @@ pub(crate) fn replace_strings(
 
     let mut text = text.to_owned();
     for string in strings.into_iter().rev() {
-        if let Some(new) = replace(&string) {
-            text.replace_range(string.span, &quote_for_toml(&new));
+        if let Some(new) = rewrite(&string) {
+            text.replace_range(string.span, &new);
         }
     }
     text
@@ -63,6 +79,22 @@ fn collect_strings(key: &str, value: &Spanned<DeValue<'_>>, strings: &mut Vec<To
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unfolded_strings_keep_their_values() {
+        let text = r#"files = { a = "\nx = \"1\"\r\n\\ \"\"\"\n", b = 'c' }"#;
+        let list_values = |text: &str| {
+            let mut strings = Vec::new();
+            collect_strings_of_table(DeTable::parse(text).unwrap().get_ref(), &mut strings);
+            Vec::from_iter(strings.into_iter().map(|string| string.value))
+        };
+
+        let unfolded = unfold_strings(text);
+
+        assert_eq!(list_values(&unfolded), list_values(text));
+        assert_eq!(unfolded.lines().count(), 5, "{unfolded}");
+        assert!(unfolded.ends_with("b = 'c' }"), "{unfolded}");
+    }
 
     #[test]
     fn each_spelling_of_a_value_is_replaced_once() {
