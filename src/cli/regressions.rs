@@ -99,7 +99,7 @@ pub(super) fn add(path: &Path, record: &Record, scenario: &Scenario) -> Result<b
         &settings,
     );
 
-    if !known.add(regression, &record.reason) {
+    if !known.add(regression, &shorten_comment(&record.reason)) {
         return Ok(false);
     }
 
@@ -108,6 +108,16 @@ pub(super) fn add(path: &Path, record: &Record, scenario: &Scenario) -> Result<b
     })?;
     draft.save_files()?;
     Ok(true)
+}
+
+/// The reason of a server's end quotes its log, and people commit this file.
+fn shorten_comment(reason: &str) -> String {
+    const MAX_CHARACTERS: usize = 300;
+
+    match reason.char_indices().nth(MAX_CHARACTERS) {
+        Some((end, _)) => format!("{}…", &reason[..end]),
+        None => reason.to_owned(),
+    }
 }
 
 #[cfg(test)]

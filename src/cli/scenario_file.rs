@@ -232,6 +232,13 @@ pub(super) fn prepare_programs(scenario: &Scenario) -> Result<()> {
     for program in scenario.list_programs() {
         program.prepare()?;
     }
+
+    #[cfg(unix)]
+    if let Some(servers) = scenario.servers()
+        && let Some(advice) = servers.explain_replaced_interpreter()
+    {
+        print_advice(&advice);
+    }
     Ok(())
 }
 

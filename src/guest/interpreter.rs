@@ -134,6 +134,11 @@ pub(super) fn find_command(name: &str) -> Option<PathBuf> {
     paths.find(|path| is_executable(path))
 }
 
+/// The first line of a stranger's script often has a path that this machine lacks.
+pub(super) fn find_command_of_same_name(path: &str) -> Option<PathBuf> {
+    find_command(path.rsplit('/').next()?)
+}
+
 /// Returns the executable behind a script such as that of pyenv, which would start in each node.
 pub(super) fn skip_version_manager(command: &Path) -> Option<PathBuf> {
     let name = command.file_name()?.to_str()?;

@@ -216,6 +216,28 @@ impl ServerConfig {
         })
     }
 
+    /// Returns `None` unless the client gets another interpreter than that of its first line. The
+    /// other one usually lacks the driver.
+    #[cfg(unix)]
+    pub(crate) fn explain_replaced_interpreter(&self) -> Option<String> {
+        use super::interpreter::{find_command, find_command_of_same_name};
+
+        let client = self.client.as_ref()?;
+        let line = super::language::read_first_line(&client.head)?;
+        let named = line.split_whitespace().next()?;
+        if self.client_interpreter.is_some() || find_command(named).is_some() {
+            return None;
+        }
+
+        Some(format!(
+            "`{}` runs with `{}`, because its first line names the missing `{}`; \
+             `servers.client_interpreter` selects another interpreter",
+            client.name,
+            find_command_of_same_name(named)?.display(),
+            named.escape_debug()
+        ))
+    }
+
     #[cfg(unix)]
     pub(super) fn start(
         &self,

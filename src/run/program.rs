@@ -412,7 +412,8 @@ impl ProgramReport {
         }
         if ready.is_empty() {
             let text = "no client has answered `init`, so the cluster was never ready: see n0.log and \
-                        c0.log, and check that the client flushes its output";
+                        c0.log; a server must listen on `0.0.0.0` or `{{ address }}`, and a client \
+                        must flush its output";
             return Some(text.to_owned());
         }
         if let Some(first) = (0..clients).find(|client| !ready.contains(&ClientId(*client))) {
@@ -424,8 +425,9 @@ impl ProgramReport {
 
         let mut classes = self.clients.classes.iter().flatten();
         let has_only_reads = classes.all(|class| *class == OperationClass::Read);
-        has_only_reads
-            .then(|| "no client has sent a write: raise `duration` or `clients.count`".to_owned())
+        let text =
+            "no client has sent a write: raise `duration`, `clients.until` or `clients.count`";
+        has_only_reads.then(|| text.to_owned())
     }
 
     /// Without the end of a process, the server may only be slow, or wait for its peers.

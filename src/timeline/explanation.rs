@@ -773,10 +773,15 @@ impl<'a> Explanation<'a> {
             let Step { time, lane, .. } = recording.steps[step];
             let node = recording.label_lane(lane);
             let text = quote_against(&observation.text, Some(&recording.observations[other].text));
-            self.add_numbered(
-                format!("{node} reported {text} at {}.{note}", format_time(time)),
-                Subject::Step(step),
-            );
+            let time = format_time(time);
+
+            // A server that ends reports nothing, and the claim already says how it has ended.
+            let sentence = if recording.has_servers && check.name == PROGRAM_CHECK {
+                format!("This happened on {node} at {time}.")
+            } else {
+                format!("{node} reported {text} at {time}.{note}")
+            };
+            self.add_numbered(sentence, Subject::Step(step));
             self.explain_chain(observation.origin.created_in);
         }
 
@@ -1100,7 +1105,10 @@ fn describe_local_step(recording: &Recording, step: usize) -> String {
     let node = recording.label_lane(*lane);
 
     match *kind {
-        "timer" if *lane >= recording.nodes => format!("a timer of {node} fired"),
+        // Only the timers of a protocol have names that its author knows.
+        "timer" if *lane >= recording.nodes || recording.has_servers => {
+            format!("a timer of {node} fired")
+        }
         "timer" => format!("the timer {} of {node} fired", quote(text)),
         "durable" => format!("a sync of {node} ended"),
         "start" if *is_restart => format!("{node} restarted"),

@@ -39,10 +39,9 @@ impl FaultPeriodRecorder {
                 let name = self.roles.name_by_id_and_role(node);
                 let exiting = self.exiting.iter().rfind(|(other, _)| *other == node);
                 let exit = exiting.map(|(_, kind)| *kind).filter(|_| writes_lost == 0);
-                let text = if exit.is_some() {
-                    format!("end of the process of {name}")
-                } else {
-                    format!("crash of {name}{lost}")
+                let text = match exit {
+                    Some(kind) => format!("{kind} of the process of {name}"),
+                    None => format!("crash of {name}{lost}"),
                 };
 
                 self.begin("crash", now, None, &[node], text);

@@ -136,7 +136,7 @@ impl Explanation<'_> {
             let steps = damage.iter().map(|damage| damage.origin.released_in);
             self.steps.extend(steps);
         } else {
-            self.list_observations("Damage to files:", &damage);
+            self.list_observations("Damage to files, as of each restart:", &damage);
         }
 
         let answer = first.and_then(|operation| recording.find_answer(operation));

@@ -216,7 +216,7 @@ impl File {
         }
 
         let last_sync = match self.synced_at {
-            Some(at) => format!("; the last one ended {}", describe_time(at, start_of_run)),
+            Some(at) => format!("; its last sync ended {}", describe_time(at, start_of_run)),
             None => "; it never had one".to_owned(),
         };
         let from = lost.iter().map(|(_, from, _)| from).min();

@@ -8,7 +8,9 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use super::super::interpreter::{find_command, is_executable, skip_version_manager};
+use super::super::interpreter::{
+    find_command, find_command_of_same_name, is_executable, skip_version_manager,
+};
 use super::super::language::{find_default_interpreter, read_first_line};
 
 /// Linux follows as many scripts, and reads as many bytes of each.
@@ -46,9 +48,8 @@ pub(super) fn compose_command(
         let options = words[1..].iter().map(OsString::from);
         arguments.splice(..0, options.chain([seen_as.into()]));
 
-        // The first line of a stranger's script often has a path that this machine lacks.
         let name = &words[0];
-        let by_name = || find_command(name.rsplit('/').next().filter(|_| interpreter.is_none())?);
+        let by_name = || find_command_of_same_name(name).filter(|_| interpreter.is_none());
         file = find_command(name)
             .or_else(by_name)
             .and_then(|path| std::path::absolute(path).ok())

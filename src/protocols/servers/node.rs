@@ -349,6 +349,9 @@ impl ServerNode {
             machine.installed.clear();
             machine.corrupt_records = 0;
         } else if has_crashed {
+            let at = last_crash.since(SimTime::ZERO);
+            log(format!("after its crash at {at}, the host starts"), ctx);
+
             let last_crash = self.deployment.to_time_of_hosts(last_crash);
             let [lost, torn] = host.crash_disk(last_crash, &mut ctx.random())?;
 

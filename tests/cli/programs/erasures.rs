@@ -119,6 +119,6 @@ fn kill_before_all_writes_is_not_blamed() {
         .with(1)
         .out;
 
-    assert!(out.contains("end of the process of n0"), "{out}");
+    assert!(out.contains("kill of the process of n0"), "{out}");
     assert!(!out.contains("erased"), "{out}");
 }

@@ -153,6 +153,25 @@ fn log_names_the_syncs_that_would_have_kept_a_new_file() {
 }
 
 #[test]
+fn explanation_tells_a_shutdown_from_a_kill() {
+    let faults = describe_fault("kill", "target = 0; at = '100ms'; for = '50ms'")
+        + &describe_fault("shutdown", "target = 0; at = '400ms'; for = '50ms'")
+        + &describe_fault("crash", "target = 0; at = '800ms'; for = '50ms'");
+    let folder = create_ready_store(1, "processes = ['{{ bin }} serve no-sync']", &faults);
+
+    let mut texts = (0..8).map(|seed| {
+        folder
+            .atropos(&format!("run test.toml --seed {seed} --verbose"))
+            .unwrapped()
+    });
+    let text = texts.find(|text| text.contains("crash of n0")).unwrap();
+
+    for part in ["kill of the process of n0", "shutdown of the process of n0"] {
+        assert!(text.contains(part), "{part}\n{text}");
+    }
+}
+
+#[test]
 fn explanation_names_a_crash_after_a_kill() {
     let faults = describe_fault("kill", "target = 0; at = '700ms'; for = '200ms'")
         + &describe_fault("crash", "target = 0; at = '800ms'");
@@ -167,7 +186,7 @@ fn explanation_names_a_crash_after_a_kill() {
 
     for part in [
         "the memory of n0, and at 0.8s a crash its unsynced writes.",
-        "From 0.7s to 0.8s: end of the process of n0.",
+        "From 0.7s to 0.8s: kill of the process of n0.",
         "From 0.8s to 0.9s: crash of n0.",
     ] {
         assert!(text.contains(part), "{part}\n{text}");

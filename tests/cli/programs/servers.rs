@@ -480,7 +480,7 @@ fn explanation_names_the_writes_that_a_crash_has_lost() {
     let out = folder.atropos("run test.toml").with(1).out;
 
     assert!(
-        out.contains("Damage to files:\n    n0 at 1.1s: the crash has lost"),
+        out.contains("Damage to files, as of each restart:\n    n0 at 1.1s: the crash has lost"),
         "{out}"
     );
     assert!(out.contains(" of `data/set.log`"), "{out}");

@@ -184,6 +184,59 @@ fn sweep_quotes_a_log_line_by_line() {
 }
 
 #[test]
+fn end_of_a_server_is_explained_in_its_own_terms() {
+    let Some(folder) = open_cases() else { return };
+    let script = "[ -e used ] && { seq 1000000 1000040; exit 1; }; touch used; sync; exec $1";
+    write_scenario(&folder, script, CRASH);
+
+    let text = folder.atropos("run test.toml").with(1).unwrapped();
+    assert!(text.contains("This happened on n0 at 1."), "{text}");
+    assert!(
+        !text.contains("observation") && !text.contains("Wake"),
+        "{text}"
+    );
+
+    let log = folder.read("results/test/0x0/n0.log");
+    assert!(
+        log.contains("after its crash at 1s, the host starts"),
+        "{log}"
+    );
+}
+
+#[test]
+fn regression_seed_has_only_the_start_of_a_long_reason() {
+    let Some(folder) = open_cases() else { return };
+    write_scenario(&folder, "timeout 1 $1; seq -s - 200; exit 2", "");
+
+    folder
+        .atropos("sweep test.toml --seeds 0..1 --regressions kept")
+        .with(1);
+
+    let seeds = folder.read("kept/test.seeds");
+    let (_, comment) = seeds.rsplit_once("  # ").unwrap();
+    assert!(comment.contains("exited with the code 2"), "{seeds}");
+    assert_eq!(comment.trim_end().chars().count(), 301, "{seeds}");
+}
+
+#[test]
+fn replaced_interpreter_of_a_client_is_named() {
+    let Some(folder) = open_cases() else { return };
+    write_scenario(&folder, "exec $1", "");
+    let run = |flags: &str| {
+        let command = format!("run test.toml --set duration=1s {flags}");
+        folder.atropos(&command).with(0).err
+    };
+    let missing = "/no/venv/bin/python3";
+    assert!(!run("").contains("client_interpreter"));
+
+    let client = format!("#!{missing}\n{}", folder.read("client.py"));
+    folder.write("client.py", client);
+
+    assert!(run("").contains(missing));
+    assert!(!run("--set servers.client_interpreter=python3").contains(missing));
+}
+
+#[test]
 fn failed_restart_quotes_the_damage() {
     let Some(folder) = open_cases() else { return };
     let script =
@@ -258,7 +311,10 @@ fn clients_that_never_begin_or_never_write_prove_nothing() {
 
     folder.write("first.sh", format!("sleep 2\n{}", folder.read("first.sh")));
     folder.write("test.toml", format!("{base}\nclients.until = '1s'"));
-    assert!(explain(&folder, 3, "requests").contains("no client has sent a write"));
+    assert!(
+        explain(&folder, 3, "requests")
+            .contains("no client has sent a write: raise `duration`, `clients.until`")
+    );
 }
 
 #[test]
