@@ -53,8 +53,14 @@ impl Folder {
         Folder(path)
     }
 
+    /// Replaces a symbolic link, whose target can be a file of the repository.
     pub fn write(&self, path: &str, text: impl AsRef<[u8]>) {
-        fs::write(self.0.join(path), text).unwrap();
+        let path = self.0.join(path);
+        if path.is_symlink() {
+            fs::remove_file(&path).unwrap();
+        }
+
+        fs::write(path, text).unwrap();
     }
 
     pub fn read(&self, path: &str) -> String {

@@ -1,4 +1,3 @@
-#!/no/venv/bin/python3
 #!/usr/bin/env python3
 """Sends each request as one line of JSON to the port 7000, and never repeats it."""
 
