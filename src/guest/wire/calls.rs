@@ -81,11 +81,11 @@ macro_rules! with_system_calls {
             319 memfd_create(name: Text, flags: u32) forwarded;
 
             // The content of files.
-            2 open(path: Path, flags: Flags, mode: u32)
+            2 open(path: Path, flags: OpenFlags, mode: Mode)
                 simulated(opening::open(&path, flags, mode));
-            257 openat(path: PathAt, flags: Flags, mode: u32)
+            257 openat(path: PathAt, flags: OpenFlags, mode: Mode)
                 simulated(opening::open(&path, flags, mode));
-            85 creat(path: Path, mode: u32) simulated(opening::creat(&path, mode));
+            85 creat(path: Path, mode: Mode) simulated(opening::creat(&path, mode));
             76 truncate(path: Path, size: Offset) simulated(files::truncate(&path, size));
             77 ftruncate(descriptor: Descriptor, size: Offset)
                 simulated(files::resize(descriptor, size));
@@ -102,11 +102,11 @@ macro_rules! with_system_calls {
             437 openat2() fails(NOSYS);
 
             // Names.
-            83 mkdir(path: Path, mode: u32) simulated(folders::make_folder(&path, mode));
-            258 mkdirat(path: PathAt, mode: u32) simulated(folders::make_folder(&path, mode));
-            133 mknod(path: Path, mode: u32, device: u32)
+            83 mkdir(path: Path, mode: Mode) simulated(folders::make_folder(&path, mode));
+            258 mkdirat(path: PathAt, mode: Mode) simulated(folders::make_folder(&path, mode));
+            133 mknod(path: Path, mode: Mode, device: u32)
                 simulated(folders::make_node(&path, mode));
-            259 mknodat(path: PathAt, mode: u32, device: u32)
+            259 mknodat(path: PathAt, mode: Mode, device: u32)
                 simulated(folders::make_node(&path, mode));
             88 symlink(target: Text, path: Path) simulated(folders::make_link(target, &path));
             266 symlinkat(target: Text, path: PathAt) simulated(folders::make_link(target, &path));
@@ -148,9 +148,9 @@ macro_rules! with_system_calls {
             269 faccessat(path: PathAt, mode: u32) simulated(status::access(&path, mode, 0));
             439 faccessat2(path: PathAt, mode: u32, flags: Flags)
                 simulated(status::access(&path, mode, flags));
-            90 chmod(path: Path, mode: u32) simulated(attributes::change_mode(&path, mode));
-            91 fchmod(file: OpenFile, mode: u32) simulated(attributes::change_mode(&file, mode));
-            268 fchmodat(path: PathAt, mode: u32) simulated(attributes::change_mode(&path, mode));
+            90 chmod(path: Path, mode: Mode) simulated(attributes::change_mode(&path, mode));
+            91 fchmod(file: OpenFile, mode: Mode) simulated(attributes::change_mode(&file, mode));
+            268 fchmodat(path: PathAt, mode: Mode) simulated(attributes::change_mode(&path, mode));
             92 chown(path: Path, user: i32, group: i32)
                 simulated(attributes::change_owner(&path, [user, group], 0));
             94 lchown(path: Path, user: i32, group: i32)
@@ -167,7 +167,7 @@ macro_rules! with_system_calls {
                 simulated(attributes::utimes(&path, times));
             280 utimensat(path: PathOrFile, times: Pointer<[Time; 2]>, flags: Flags)
                 simulated(attributes::change_times(&path, times.read_optional(), flags));
-            95 umask(mask: u32) forwarded;
+            95 umask(mask: Mode) forwarded;
             191 getxattr(path: Path) simulated(attributes::read_extended(&path, 0));
             192 lgetxattr(path: Path)
                 simulated(attributes::read_extended(&path, kernel::AT_SYMLINK_NOFOLLOW));

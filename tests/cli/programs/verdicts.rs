@@ -423,7 +423,8 @@ fn replay_lists_calls_and_saves_files_without_changing_the_run() {
         .atropos("replay test.toml --calls --kind observe")
         .with(0)
         .out;
-    assert!(out.contains(r#"openat(path=(-100, "state")"#), "{out}");
+    let call = r#"openat(path=(-100, "state"), flags=O_WRONLY|O_CREAT|O_TRUNC, mode=0666)"#;
+    assert!(out.contains(call), "{out}");
     assert!(folder.read("results/test/0x0/c0.log").contains(" read("));
 
     for (flags, text) in [

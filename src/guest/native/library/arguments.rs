@@ -23,6 +23,11 @@ pub(crate) enum Shape {
     Long,
     Hexadecimal,
     Text,
+    /// An `int` in hexadecimal.
+    Bits,
+    /// An `int` in octal, as `chmod` takes it.
+    Octal,
+    OpenFlags,
 }
 
 pub(crate) trait Argument {
@@ -91,7 +96,12 @@ macro_rules! declare_arguments {
 
 declare_arguments! {
     /// An `int` with bits.
-    Flags(bits: Int) -> usize { Ok(bits as u32 as usize) }
+    Flags(bits: Bits) -> usize { Ok(bits as u32 as usize) }
+
+    OpenFlags(bits: OpenFlags) -> usize { Ok(bits as u32 as usize) }
+
+    /// The type and the permissions of a file.
+    Mode(bits: Octal) -> u32 { Ok(bits as u32) }
 
     /// A position or a size in a file.
     Offset(bytes: Long) -> u64 { u64::try_from(bytes.cast_signed()).map_err(|_| Errno::INVAL) }

@@ -174,6 +174,9 @@ fn report_call(name: &str, call: &Call, result: Result) {
                 Shape::Int => format!("{}", word as i32),
                 Shape::Long => format!("{}", word.cast_signed()),
                 Shape::Hexadecimal => format!("{word:#x}"),
+                Shape::Bits => format!("{:#x}", word as u32),
+                Shape::Octal => format!("0{:02o}", word as u32),
+                Shape::OpenFlags => opening::describe_flags(word as u32 as usize),
                 // SAFETY: the table declares a text in this register.
                 Shape::Text => format!("{:?}", unsafe { pointer::read_text(word) }.unwrap_or(c"")),
             };

@@ -1,12 +1,13 @@
 //! Opens files, and keeps the flags that the real descriptor must not have.
 
+use alloc::format;
 use alloc::string::String;
 
 use crate::denials::log_failure;
 use crate::folders::{self, Change, check_writable};
 use crate::kernel::{
-    self, ACCESS_MODE, AT_FDCWD, AT_SYMLINK_NOFOLLOW, Errno, O_CREAT, O_NONBLOCK, O_PATH, O_TRUNC,
-    O_WRONLY, Result,
+    self, ACCESS_MODE, AT_FDCWD, AT_SYMLINK_NOFOLLOW, Errno, O_APPEND, O_CLOEXEC, O_CREAT,
+    O_NONBLOCK, O_PATH, O_TRUNC, O_WRONLY, Result,
 };
 use crate::layouts::FileType;
 use crate::link::request_file;
@@ -21,11 +22,52 @@ use crate::{host, readiness, threads};
 const O_EXCL: usize = 0o200;
 const O_DSYNC: usize = 0o10_000;
 const O_DIRECT: usize = 0o40_000;
+const O_DIRECTORY: usize = 0o200_000;
 const O_NOFOLLOW: usize = 0o400_000;
 const O_SYNC: usize = 0o4_010_000;
 const O_TMPFILE: usize = 0o20_000_000;
 /// `O_NOATIME` stands for `O_DSYNC` in the real descriptor, which would wait for the real disk.
 pub(crate) const SYNCS_EACH_WRITE: usize = 0o1_000_000;
+
+/// `O_SYNC` contains the bit of `O_DSYNC`, and a program's `O_TMPFILE` that of `O_DIRECTORY`.
+/// So the longer of each pair comes first.
+const FLAG_NAMES: [(usize, &str); 17] = [
+    (O_CREAT, "O_CREAT"),
+    (O_EXCL, "O_EXCL"),
+    (0o400, "O_NOCTTY"),
+    (O_TRUNC, "O_TRUNC"),
+    (O_APPEND, "O_APPEND"),
+    (O_NONBLOCK, "O_NONBLOCK"),
+    (O_SYNC, "O_SYNC"),
+    (O_DSYNC, "O_DSYNC"),
+    (0o20_000, "O_ASYNC"),
+    (O_DIRECT, "O_DIRECT"),
+    (0o100_000, "O_LARGEFILE"),
+    (O_TMPFILE | O_DIRECTORY, "O_TMPFILE"),
+    (O_DIRECTORY, "O_DIRECTORY"),
+    (O_NOFOLLOW, "O_NOFOLLOW"),
+    (0o1_000_000, "O_NOATIME"),
+    (O_CLOEXEC, "O_CLOEXEC"),
+    (O_PATH, "O_PATH"),
+];
+
+/// Returns a text such as `O_WRONLY|O_CREAT|O_SYNC`. Bits without a name are hexadecimal.
+pub(crate) fn describe_flags(flags: usize) -> String {
+    let access = ["O_RDONLY", "O_WRONLY", "O_RDWR", "O_ACCMODE"][flags & ACCESS_MODE];
+    let mut text = String::from(access);
+    let mut rest = flags & !ACCESS_MODE;
+
+    for &(bits, name) in &FLAG_NAMES {
+        if rest & bits == bits {
+            text.extend(["|", name]);
+            rest &= !bits;
+        }
+    }
+    if rest != 0 {
+        text += &format!("|{rest:#x}");
+    }
+    text
+}
 
 pub(crate) fn creat(place: &Place, mode: u32) -> Result {
     open(place, O_WRONLY | O_CREAT | O_TRUNC, mode)
