@@ -421,11 +421,7 @@ impl<'p> Decoder<'p> {
             .and_then(|other| Some((other, value_at(other)?)));
         let has_default = tables.iter().any(|table| table.settings.has_key(key));
         let (span, title, list) = match (key_at, &other) {
-            (Some(span), _) => (
-                span,
-                format!("conflicting value for `{key}`"),
-                &mut self.problems,
-            ),
+            (Some(span), _) => (span, describe_problem(problem), &mut self.problems),
             (None, Some((other, span))) if has_default => {
                 let title = format!("`{other}` conflicts with the default of `{key}`");
                 self.add_error(span.clone(), title, message);
@@ -1058,6 +1054,14 @@ pub fn list_protocol_checks(protocol: &ProtocolSpec) -> impl Iterator<Item = Che
     own.filter(move |check| !has_transactions || check.name != linearizability)
         .chain(of_levels)
         .chain(of_nodes.into_iter().flatten())
+}
+
+/// The title of an error at a key. It speaks of a conflict only if it can name the other key.
+fn describe_problem(problem: &KeyProblem) -> String {
+    match problem.against {
+        Some(_) => format!("conflicting value for `{}`", problem.key),
+        None => format!("invalid value for `{}`", problem.key),
+    }
 }
 
 pub(super) fn integer_to_u64(integer: &DeInteger<'_>) -> Option<u64> {
