@@ -8,6 +8,7 @@ use atropos::faults::list_schedulable_fault_kinds;
 use atropos::reference::{NameCategory, Reference};
 use atropos::registry;
 
+use crate::files::list_files;
 use crate::support::root;
 
 fn read_page() -> String {
@@ -37,18 +38,13 @@ fn named(text: &str) -> Vec<&str> {
 
 /// Collects the names of all functions under `folder`, including tests.
 fn tests(folder: &Path, into: &mut BTreeSet<String>) {
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            tests(&path, into);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            let text = fs::read_to_string(&path).unwrap();
-            let functions = text
-                .split("fn ")
-                .skip(1)
-                .filter_map(|rest| rest.split('(').next());
-            into.extend(functions.map(str::to_owned));
-        }
+    for path in list_files(folder, "rs") {
+        let text = fs::read_to_string(&path).unwrap();
+        let functions = text
+            .split("fn ")
+            .skip(1)
+            .filter_map(|rest| rest.split('(').next());
+        into.extend(functions.map(str::to_owned));
     }
 }
 

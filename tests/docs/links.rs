@@ -1,8 +1,9 @@
 //! Each relative link in a page leads to a file, and to a heading or an anchor of that file.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use crate::files::list_files;
 use crate::support::root;
 
 #[test]
@@ -17,7 +18,7 @@ fn links_lead_to_existing_files_and_anchors() {
         pages.push(root().join(name));
     }
     for folder in ["benches", "docs", "examples", "results/reference"] {
-        collect_pages(&root().join(folder), &mut pages);
+        pages.extend(list_files(&root().join(folder), "md"));
     }
 
     let mut link_count = 0;
@@ -48,23 +49,6 @@ fn missing_files_and_anchors_are_detected() {
     }
     for link in ["#network", "scenario/disk.md#network.loss", "network.md"] {
         assert!(!has_target(&page, link), "{link}");
-    }
-}
-
-pub(crate) fn collect_pages(folder: &Path, pages: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-
-        // Builds of the examples leave the pages of other projects in these folders.
-        let is_foreign = [".venv", "node_modules", "target"]
-            .iter()
-            .any(|name| path.ends_with(name));
-
-        if path.is_dir() && !is_foreign {
-            collect_pages(&path, pages);
-        } else if path.extension().is_some_and(|extension| extension == "md") {
-            pages.push(path);
-        }
     }
 }
 

@@ -4,6 +4,7 @@
 mod support;
 
 mod faults;
+mod files;
 mod links;
 mod reference;
 mod schema;

@@ -2,7 +2,6 @@
 //! reader accepts. It rejects invalid scenarios, except for errors that a schema cannot express.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 
 use atropos::base::keys::{BugSwitch, Key, KeyKind, Section};
 use atropos::base::{Draw, RandomStream, RandomStreamId, Seed};
@@ -13,6 +12,7 @@ use atropos::scenario::{
 };
 use boon::{Compiler, SchemaIndex, Schemas};
 
+use crate::files::list_files;
 use crate::schema_exceptions::ACCEPTED_BY_SCHEMA;
 use crate::support::root;
 
@@ -58,24 +58,6 @@ impl Validator {
     }
 }
 
-fn toml_files(folder: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(folder).into_iter().flatten() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            found.extend(toml_files(&path));
-        } else if path
-            .extension()
-            .is_some_and(|extension| extension == "toml")
-        {
-            found.push(path);
-        }
-    }
-
-    found.sort();
-    found
-}
-
 /// Whether the reader accepts `text`. Every extended file contains only a protocol, and
 /// `regions.csv` one region.
 fn reader_accepts(text: &str) -> bool {
@@ -106,7 +88,7 @@ fn reader_accepts(text: &str) -> bool {
 #[test]
 fn shipped_scenarios_match_and_reference_the_schema() {
     let validator = Validator::new();
-    let files = toml_files(&root().join("scenarios"));
+    let files = list_files(&root().join("scenarios"), "toml");
     assert!(files.len() >= 7);
 
     for path in files {

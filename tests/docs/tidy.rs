@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::files::list_files;
+use crate::support::root;
+
 /// The layer of each folder or file directly under `src/`. A file imports only from lower layers
 /// and from its own folder.
 const LAYERS: &[(&str, u32)] = &[
@@ -54,26 +57,14 @@ const ALLOWED_IN_LAYER: &[(&str, &str)] = &[
 const STATE_MACHINE_LAYER: u32 = 3;
 
 fn sources(under: &str) -> Vec<(PathBuf, String)> {
-    let mut files = Vec::new();
-    collect(
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join(under),
-        &mut files,
-    );
-    files.sort();
-    assert!(!files.is_empty(), "no sources under {under}");
-    files
-}
+    let paths = list_files(&root().join(under), "rs");
+    assert!(!paths.is_empty(), "no sources under {under}");
 
-fn collect(folder: &Path, files: &mut Vec<(PathBuf, String)>) {
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            collect(&path, files);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            let text = fs::read_to_string(&path).unwrap();
-            files.push((path, text));
-        }
-    }
+    let read = |path: PathBuf| {
+        let text = fs::read_to_string(&path).unwrap();
+        (path, text)
+    };
+    paths.into_iter().map(read).collect()
 }
 
 /// The folder or file directly under `src/` that `path` belongs to.

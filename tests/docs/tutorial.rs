@@ -33,7 +33,7 @@ fn blocks_of_the_tutorial_are_in_its_package() {
 fn complete_scenarios_of_the_manual_have_the_newest_edition() {
     let root = crate::support::root();
     let mut pages = vec![root.join("README.md")];
-    crate::links::collect_pages(&root.join("docs"), &mut pages);
+    pages.extend(crate::files::list_files(&root.join("docs"), "md"));
 
     let newest = format!("edition = {}", atropos::scenario::NEWEST_EDITION);
     let names_protocol = |line: &str| {
