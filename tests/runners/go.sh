@@ -22,7 +22,9 @@ refused=2
 # build NAME FOLDER checks the style of a program, and writes NAME.wasm.
 build() (
     cd "$2"
-    test -z "$(gofmt -l . | tee /dev/stderr)"
+    unformatted=$(gofmt -l .)
+    [ -z "$unformatted" ] || { echo "gofmt would change $unformatted in $2" >&2; exit 1; }
+
     go vet .
     go build -trimpath -buildvcs=false -o "$work/$1.wasm" .
 )
