@@ -36,8 +36,7 @@ fn named(text: &str) -> Vec<&str> {
     text.split('`').skip(1).step_by(2).collect()
 }
 
-/// Collects the names of all functions under `folder`, including tests.
-fn tests(folder: &Path, into: &mut BTreeSet<String>) {
+fn collect_function_names(folder: &Path, into: &mut BTreeSet<String>) {
     for path in list_files(folder, "rs") {
         let text = fs::read_to_string(&path).unwrap();
         let functions = text
@@ -75,7 +74,7 @@ fn every_fault_has_a_table_row() {
 fn documented_tests_and_scenarios_exist() {
     let mut functions = BTreeSet::new();
     for folder in ["tests", "src"].iter() {
-        tests(&root().join(folder), &mut functions);
+        collect_function_names(&root().join(folder), &mut functions);
     }
 
     let text = read_page();
