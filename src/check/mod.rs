@@ -15,6 +15,9 @@
 //! * [`Durability`], [`Staleness`] and [`Outage`] measure lost writes, stale reads and
 //!   unavailability.
 
+// The commands `run` and `check` share two decisions. `HistoryModel` selects the checker, which
+// yields a `CheckReport`. `read_evidence` says what a history without a successful read proves.
+
 mod automaton;
 mod budget;
 mod check_report;

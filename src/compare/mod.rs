@@ -10,6 +10,11 @@
 //!
 //! `docs/reference/compare.md` explains the method and its limits.
 
+// * `summary` has the columns that the text, the page and `--vary` share. Each point of `--vary` is
+//   a whole `Comparison` (`cli/compare/vary.rs`).
+// * `guarantees` decides whether two contestants promise the same.
+// * `regions` treats a region of a contestant as a `ContestantResults` with only latencies.
+
 mod answer;
 mod charts;
 pub mod comparison;

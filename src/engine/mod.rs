@@ -1,5 +1,4 @@
-//! Simulates a cluster, independently of its protocol. `ARCHITECTURE.md` describes the path of a
-//! message.
+//! Simulates a cluster, independently of its protocol.
 //!
 //! Fast paths skip the code for faults. `reserve_arrival` and `send_to_each_on_fast_path`
 //! send a message that no fault hits, and `execute_queued_event` delivers it to an idle receiver.
@@ -13,6 +12,37 @@
 //! [`World`] is generic over the protocol and the client, so the compiler inlines handlers into the
 //! event loop. Nodes call the engine through [`ProcessHost`](crate::process::ProcessHost), and
 //! clients through [`ClientHost`](crate::process::ClientHost). Clients have no inbox.
+
+// The path of a message:
+//
+//     handler ─▶ write barrier ─▶ network ─▶ event queue ─▶ receiver up and idle? ─▶ handler
+//
+// 1. A handler calls `ctx.send` or `ctx.reply`, which call `send_message` in `host`. The engine
+//    holds the message back until all earlier `ctx.persist` and `ctx.compact` writes are durable.
+//    `ctx.write` holds nothing back. Clients have no disk, so their requests start at step 2.
+// 2. `reserve_arrival` in `core` draws the latency, and adds the arrival to the `queue`.
+//    `send_on_slow_path` handles the messages that a fault of links hits. `departures` cancels the
+//    arrival if the sender's host crashes before the transmission ends.
+// 3. `execute_next_event_if_due` in `world` removes the earliest event from the queue, and adds it
+//    to the digest. If the receiver has crashed or a partition blocks the link, the message is
+//    lost. If the receiver is paused or busy, the message waits in its inbox. A fault with
+//    `release` can first keep it in `held_messages`.
+// 4. The engine calls `on_message`, `on_request` or `on_response`. Then `finish_node_event` starts
+//    to sync the new writes. After the sync, `deliver_disk_write_results` sends the messages that
+//    were held back, and calls `on_durable`.
+//
+// Rules:
+//
+// * The compiler generates code with a type parameter `Process` once for each protocol, so only
+//   the path of events should be generic. Other code sees the nodes through `ClusterView`, time and
+//   links through `Environment`, and injects faults through `FaultedWorld`. Code that runs rarely
+//   sorts with `base/sort.rs`.
+// * Code that draws for a node or a client calls `prepare_draws` first, so that `pins` can replace
+//   the state of the stream.
+// * The engine knows no connections. If a process ends on a running host, `faults/exits.rs`
+//   therefore notifies all nodes and clients.
+// * The engine only counts `handler_calls`. `sweep/watchdog.rs` decides that one never returns.
+// * `audits` starts silent copies of nodes, and compares the rules that they describe.
 
 mod audits;
 mod availability;

@@ -14,6 +14,12 @@
 //!
 //! Below layer 9, only this folder uses files, processes and the real time. The real time only ends
 //! a turn that never ends by itself, which is never a violation, and starts the search for a loop.
+//!
+//! A limit of the real time, of the machine or of a runner is a usage error
+//! (`GuestFailure::is_usage_error`), never a violation.
+//!
+//! A second run verifies the determinism of a program. It uses other interpreters than the first,
+//! because the forks of one interpreter have the same addresses.
 
 #[cfg(unix)]
 mod child;

@@ -9,6 +9,10 @@
 //!
 //! The module [`check`](crate::check) decides whether a history is consistent.
 
+// Large files take a shorter path. `cli/line_blocks.rs` parses JSON Lines and EDN on all cores, and
+// `format/operation_reader.rs` keeps only the operations. It gives up on an unusual file, which is
+// then read again with its events. `packed` stores the steps of transactions.
+
 mod event;
 mod focus;
 mod format;

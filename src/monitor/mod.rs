@@ -16,6 +16,9 @@
 //! [`Observations`] that clash. Sweeps, the shrinker and explanations use only this data, and never
 //! the message.
 
+// Only two monitors get more than crashes and observations: after events, `leaders` receives the
+// result of `Process::leads`, and `leases` that of `Process::lease_end`.
+
 mod cause;
 mod commit_paths;
 mod durable_state;

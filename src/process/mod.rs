@@ -9,6 +9,12 @@
 //! Faults with `max_down = "minority"` use `electorates` to leave a majority of the current members
 //! available. The check `liveness` uses `quorums` to decide whether operations can complete.
 
+// The network only loses, duplicates and reorders messages. A protocol that needs TCP keeps a
+// `Connection` for each peer in its own state.
+//
+// Data carries a `Lineage`, which no hash or comparison can see. `run/mod.rs` says how a run finds
+// its lost writes with it.
+
 mod abstract_state;
 mod client;
 mod connection;

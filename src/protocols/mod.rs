@@ -5,6 +5,14 @@
 //!
 //! The compiler warns if the constant `PROTOCOL` of a protocol is missing from [`PROTOCOLS`].
 
+// A handler asserts what follows from its node's own state. A monitor checks what a fault or a
+// planted bug can break.
+//
+// Each type of `Process` costs a copy of the engine. So the protocols of groups are variants of one
+// enum, in `sharded/group.rs` and in `two_phase_commit/log.rs`.
+//
+// ABD and EPaxos declare themselves with `protocol!`, as a user's protocol does.
+
 #[cfg(feature = "abd")]
 pub mod abd;
 #[cfg(feature = "aerospike")]

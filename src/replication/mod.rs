@@ -1,5 +1,9 @@
 //! Code that several replication protocols share.
 
+// A loop that resends data asks a `Pacer`, or looks at `ctx.link_load` itself.
+//
+// A protocol that can replicate a part of another one implements `GroupMember` in its own folder.
+
 mod group;
 mod kv_store;
 mod machine;

@@ -8,6 +8,13 @@
 //!
 //! `docs/reference/results.md` describes all fields and columns.
 
+// * `figure_table` declares the figures that all commands report. If a figure has `is_compared`,
+//   `sweep --baseline` treats it as a cost of the run (`cli/sweep/costs.rs`).
+// * The text of a run begins with its result, from `summary_line`. `brief` adds a few lines, and
+//   with `--verbose`, `summary` has the tables.
+// * `wrap` fits prose into the terminal, but breaks no command that a user may copy.
+// * `csv_writer` writes every cell of CSV, and marks formulas as text.
+
 pub(crate) mod accounts;
 mod brief;
 pub mod charts;

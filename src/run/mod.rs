@@ -11,6 +11,23 @@
 //! * [`unfold`] replaces swarm testing in a scenario with the random faults and settings of one
 //!   seed. [`to_toml`] writes the result as a scenario file.
 
+// * `Simulation::run` only executes. `judge` has no type parameters, and sees the protocol as an
+//   `Execution`. Traces and timelines see it through `erased`.
+// * `accounts` takes the accounts of lost writes and outages once. A write is lost if no `Lineage`
+//   of the final state contains it. The history, not the protocol, says which writes were
+//   acknowledged. A known surviving state overrules the history, in which a stale read looks like
+//   a loss.
+// * After all figures are taken, `extra_time` continues the run without faults until `liveness` has
+//   a verdict. `health` then continues it with all nodes, and starts a twin through `RunContext`.
+// * `latency` watches the same `details` as a timeline, so other runs do no work for it. It keeps
+//   only recent steps.
+// * `isolation` checks transactions, `program` adds the checks of Maelstrom, and `caveats` finds
+//   the settings that had no effect in this run.
+// * `protocol!` in `declare` expands to calls of public functions, so a protocol can do without it.
+// * The registry puts the declared checks and commands into the scenario of a run. `RunContext`
+//   carries the used names back, and `mistakes` compares them with the declared ones.
+// * `Outcome` cannot grow, so further results go into `PrivateOutcome`.
+
 mod accounts;
 mod cause;
 mod caveats;

@@ -13,7 +13,7 @@
 //!
 //! Real servers are too slow for the first four steps, and get those of `servers` instead.
 //!
-//! Each variant is the text of a scenario file, so the result reproduces the failure on its own.
+//! Each candidate is the text of a scenario file, so the result reproduces the failure on its own.
 
 mod ablation;
 mod command_nodes;

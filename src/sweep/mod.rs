@@ -1,5 +1,4 @@
-//! Runs a scenario with many seeds on all cores. Only `src/sweep` uses threads, signals and the
-//! wall clock.
+//! Runs a scenario with many seeds on all cores.
 //!
 //! * [`in_order`] runs tasks on all cores, and delivers the results in order.
 //! * [`run_guarded`] runs a scenario with one seed. If the protocol panics, the verdict is
@@ -9,6 +8,15 @@
 //! * [`Record`] is the row of a run in the table of a sweep. Sweep reports use only the data in
 //!   records.
 //! * [`Statistics`] counts the verdicts of many runs.
+
+// The commands get their threads, signals and wall clock from this folder.
+//
+// * `watchdog` freezes a thread whose handler never returns, or whose stack has overflowed.
+//   `workers` then repeats its task, so each task of a pool must be repeatable.
+// * `memory` measures a run, and reserves memory for its checks. The program's allocator,
+//   `block_cache`, takes each block from the system's allocator. The estimates of memory, here and
+//   in `cli/check_memory.rs`, assume that allocator's behaviour.
+// * `guide` chooses the forks of a guided sweep. A fork changes the seed of all random streams.
 
 mod allocator;
 mod block_cache;

@@ -24,6 +24,20 @@
 //! # Ok::<(), scenario::Diagnostics>(())
 //! ```
 
+// The `recorder` keeps a window of the run, and `states` the state of each node as a list of
+// changes. A timeline halves its window until it fits into the memory. The recording ends with the
+// failure: at an audit, or after the run if `Watcher::follows_extra_time` is true.
+//
+// An explanation comes from these modules:
+//
+// * `topic` finds the entry or key of the failure. `provenance` and `restarts` select the steps of
+//   its history, and `writes` recognizes a client's write in them.
+// * `subjects` follows a transaction or another `Subject`, `stalls` a stall, and `divergence`
+//   replicas that differ.
+// * `erasures` names the crash that erased what a program knew.
+//
+// `monitor/state_events.rs` translates the events of monitors into changes of state.
+
 mod anomalies;
 mod answers;
 mod audits;

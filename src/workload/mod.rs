@@ -6,6 +6,21 @@
 //!
 //! A [`TransactionClient`] sends transactions over several keys to a [`TransactionService`].
 
+// The path of an operation:
+//
+// 1. `ServiceClient::start_operation` adds the operation to the history. For a write, `Lane::send`
+//    first opens a session, which takes its own commit. Then it sends the request that the
+//    `Service` creates, such as `KvService` in `protocols/kv_service.rs`.
+// 2. The protocol handles the request; `protocols/raft/mod.rs` has an example.
+// 3. `ServiceClient::on_response` follows a redirect or ends the operation. `run/run_log.rs`
+//    records the history.
+//
+// `WorkloadConfig` cannot grow, so clients get their keys through `ctx.choose_key`, and payloads
+// get the size of values from `process/value_size.rs`.
+//
+// A protocol has transactions if it has the keys of `TransactionConfig`. `transactions` has their
+// clients, and `run/isolation.rs` passes their history to `check/transactions/`.
+
 mod arrivals;
 mod client;
 mod config;

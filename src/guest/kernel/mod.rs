@@ -10,6 +10,14 @@
 //!   has UDP, and the sockets of `netlink`. `socket_table` lists them for `/proc`.
 //! * `sdk_output` collects the assertions of programs.
 //! * `processes` lets the programs of a host signal each other, and `shared_memory` has their segments.
+//!
+//! The library passes each call of TCP and UDP, and each change of a file, to this folder. It is
+//! safe code, and does not depend on the engine. A real folder is the page cache, and `restore`
+//! rebuilds it after a crash.
+//!
+//! A small read or write needs no reply if the last reply has its result (`NOTICE` in `wire`). Nor
+//! does the end of a successful sync, a write to a disk with room, or the second `stat` of a
+//! read-only folder.
 
 mod blocks;
 mod connection;

@@ -4,6 +4,15 @@
 //! * `embedded` offers that library and its `carrier` to the loader, and `greeting` makes sure that it runs.
 //! * `command` finds the executable. `executable` says how to start it, with the help of `elf` and `go`.
 //! * `spins` sends a thread into the library if it waits in a loop without any call.
+//!
+//! The library traps all system calls instead of replacing functions, so that no call inside the C
+//! library or in assembly escapes. Its handlers get typed arguments from the dispatch. Other parts,
+//! such as the start of a process, the vDSO and the frames of signals, make their own pointers.
+//! A refused call sets the `Interrupt` with an error, so every command stops in the same way.
+//!
+//! `build.rs` pads the library to a fixed size, so that new code in it moves no address of a
+//! program. `spins` works from outside, because a timer in the library would interrupt the program
+//! at real times.
 
 mod command;
 mod elf;

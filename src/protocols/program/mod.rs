@@ -12,6 +12,9 @@
 //!
 //! Source: `doc/protocol.md`, `doc/services.md` and `doc/workloads.md` of Maelstrom 0.2.4.
 
+// Services are no nodes, so that no fault selects them. A response that the history cannot hold
+// goes into `ClientAccount`, and keeps the check `requests` from being valid.
+
 pub(super) mod client;
 pub(super) mod cluster;
 mod consumer;

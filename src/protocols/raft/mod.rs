@@ -5,8 +5,17 @@
 //! - Raft: Ongaro and Ousterhout, *In Search of an Understandable Consensus Algorithm*
 //!   (extended), 2014.
 //! - Dissertation: Ongaro, *Consensus: Bridging Theory and Practice*, 2014.
-//!
-//! A client's write starts at `Raft::on_request` in `node`, and continues in `replication`.
+
+// The path of a client's write:
+//
+// 1. The request arrives at `Raft::on_request` in `node`. On the leader, `propose` in `replication`
+//    stores the entry with `ctx.write`, so the followers get it while the disk syncs.
+// 2. A follower stores the entry with `ctx.persist` in `on_append_entries`, so its response waits
+//    for the sync.
+// 3. The leader counts the followers in `on_append_response`, and itself in `on_entries_durable`.
+//    With a majority, `advance_commit_index` commits the entry.
+// 4. `commit_entries_up_to` applies it (`protocols/kv_log.rs`), and responds to the client. For a
+//    repeated command, `KvMachine` returns the stored response.
 
 pub mod admin;
 pub mod config;

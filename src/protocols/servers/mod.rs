@@ -9,6 +9,15 @@
 //! * `assertions` reads what programs assert about themselves.
 //! * `deployment` has what outlasts a crash, and what nodes and clients share.
 
+// A `Host` outlasts the `Process` of its node. The engine's disk only times the syncs of a host,
+// and lets them fail.
+//
+// A turn takes no time. So the engine tells a host the time of its next stop, and a thread can
+// stall until then.
+//
+// The startup of a cluster is a simulation of its own (`protocol/life_cycle.rs`), whose hosts pass
+// to the run. So no fault, check or shrinker needs to know when the cluster became ready.
+
 mod assertions;
 mod client;
 mod commands;
