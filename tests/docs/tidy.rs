@@ -427,7 +427,9 @@ fn protocol_names_appear_only_in_their_folders() {
 #[test]
 fn architecture_page_names_existing_files_and_items() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = fs::read_to_string(root.join("ARCHITECTURE.md")).unwrap();
+    let pages = ["ARCHITECTURE.md", "docs/contributing/extending.md"]
+        .map(|path| fs::read_to_string(root.join(path)).unwrap())
+        .concat();
     let code: Vec<String> = [sources("src"), sources("tests")]
         .concat()
         .into_iter()
@@ -440,13 +442,13 @@ fn architecture_page_names_existing_files_and_items() {
         .collect();
 
     let mut names = 0;
-    for quoted in page.split('`').skip(1).step_by(2) {
+    for quoted in pages.split('`').skip(1).step_by(2) {
         if quoted.contains('/') && !quoted.contains([' ', '(']) {
             let scenario = root.join("scenarios").join(quoted).with_extension("toml");
             let exists = [root.join(quoted), root.join("src").join(quoted), scenario]
                 .iter()
                 .any(|path| path.exists());
-            assert!(exists, "ARCHITECTURE.md names the missing file `{quoted}`");
+            assert!(exists, "a page names the missing file `{quoted}`");
         } else if quoted
             .chars()
             .all(|letter| is_word(letter) || ":.!".contains(letter))
@@ -457,7 +459,7 @@ fn architecture_page_names_existing_files_and_items() {
             {
                 assert!(
                     words.contains(word),
-                    "ARCHITECTURE.md names `{quoted}`, which does not exist"
+                    "a page names `{quoted}`, which does not exist"
                 );
                 names += 1;
             }
