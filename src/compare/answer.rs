@@ -49,7 +49,7 @@ impl<'a> Standings<'a> {
         Standings(comparison.contestants.iter().map(create).collect())
     }
 
-    /// `load` is empty without a load test.
+    /// Returns the answer with which the output begins. `load` is empty without a load test.
     pub(crate) fn state_result(&self, load: &[LoadTestResult]) -> String {
         let finding = if !load.is_empty() {
             self.compare_capacities(load)

@@ -4,8 +4,9 @@
 //! only over data that has survived, so an append never leaves garbage. ext4 records a new size and
 //! a filled hole in its journal, so neither overtakes a lost step.
 //!
-//! With the chance `disk.torn`, a file also gets the rare states that Ferrite has found on ext4 (Bornholt
-//! et al., "Specifying and Checking File System Crash-Consistency Models", ASPLOS 2016, 3.5).
+//! With the probability `disk.torn`, a crash can also leave a file in one of the rare states that
+//! Ferrite has found on ext4, such as a torn page (Bornholt et al., "Specifying and Checking File
+//! System Crash-Consistency Models", ASPLOS 2016, 3.5).
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

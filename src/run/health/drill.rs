@@ -22,7 +22,7 @@ pub(crate) const IGNORED_COMMAND: &str = "ignored-command";
 /// A single late write can fail because its client still asks the isolated node.
 const MAX_FAILED_WRITES: u32 = 3;
 
-/// A symptom is a violation if this many windows in a row have it.
+/// New leaders or a flood of messages are a violation if this many windows in a row have them.
 const MAX_RESTLESS_WINDOWS: u32 = 5;
 
 /// Retries to the isolated node rightly raise the rate of messages, but not by this factor.
