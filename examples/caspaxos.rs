@@ -294,7 +294,7 @@ fn main() -> std::process::ExitCode {
     atropos::cli::run(&Registry::builtin().with(CASPAXOS)).into()
 }
 
-/// Each chosen state derives from the previous one. Two states with the same version are a fork.
+/// Each chosen state derives from the previous one. Two states with the same version split the chain.
 fn versions_form_chain(
     rounds: &mut BTreeMap<u64, (Origin, Ballot)>,
     origin: Origin,
