@@ -170,6 +170,7 @@
 
 pub mod balancing;
 pub mod base;
+mod carriers;
 pub mod check;
 pub mod cli;
 pub mod clocks;

@@ -19,16 +19,6 @@ pub struct Fork {
     pub seed: Seed,
 }
 
-impl Fork {
-    /// Separates the version of the search from the changes of the seed.
-    pub(crate) fn split_version(forks: &[Fork]) -> (Option<u64>, &[Fork]) {
-        match forks {
-            [first, changes @ ..] if first.at == SimTime::ZERO => (Some(first.seed.0), changes),
-            changes => (None, changes),
-        }
-    }
-}
-
 /// The highest value of `swarm.version`.
 pub(crate) const NEWEST_SEARCH: u64 = 3;
 
@@ -66,28 +56,6 @@ impl ForkedSeed {
     /// Returns the seed that determines the end of the run.
     pub fn last_seed(&self) -> Seed {
         self.changes().last().map_or(self.seed, |fork| fork.seed)
-    }
-
-    /// Returns the version of the search that the seed names, as `0x2a+v2` does.
-    pub fn version(&self) -> Option<u64> {
-        Fork::split_version(&self.forks).0
-    }
-
-    /// Replaces or removes the [version](Self::version).
-    #[must_use]
-    pub fn with_version(&self, version: Option<u64>) -> Self {
-        let first = version.map(|version| Fork {
-            at: SimTime::ZERO,
-            seed: Seed(version),
-        });
-        ForkedSeed {
-            seed: self.seed,
-            forks: [first.as_slice(), self.changes()].concat(),
-        }
-    }
-
-    pub(crate) fn changes(&self) -> &[Fork] {
-        Fork::split_version(&self.forks).1
     }
 }
 

@@ -65,8 +65,8 @@ pub(crate) use prefetch::prefetch_memory;
 #[cfg(test)]
 pub(crate) use properties::check_property;
 pub(crate) use quantile::{find_quantile, nearest_rank};
-pub(crate) use sample::RandomSource;
 pub use sample::{Draw, Probability, SkipAhead};
+pub(crate) use sample::{RandomSource, choose_item};
 pub(crate) use sort::SortIndirectly;
 #[cfg(any(feature = "two-phase-commit", feature = "zookeeper"))]
 pub(crate) use sorted_map::SortedMap;

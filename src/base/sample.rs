@@ -52,6 +52,11 @@ pub trait Draw {
     }
 }
 
+/// Draws nothing if `items` is empty.
+pub(crate) fn choose_item<T: Clone>(draws: &mut impl Draw, items: &[T]) -> Option<T> {
+    (!items.is_empty()).then(|| items[draws.below(items.len() as u64) as usize].clone())
+}
+
 /// Takes each random number from a call of the function `F`.
 pub(crate) struct RandomSource<F>(pub(crate) F);
 

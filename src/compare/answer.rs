@@ -50,7 +50,7 @@ impl<'a> Standings<'a> {
     }
 
     /// Returns the answer with which the output begins. `load` is empty without a load test.
-    pub(crate) fn state_result(&self, load: &[LoadTestResult]) -> String {
+    pub(crate) fn summarize_result(&self, load: &[LoadTestResult]) -> String {
         let finding = if !load.is_empty() {
             self.compare_capacities(load)
         } else if self.are_outages_the_rule() {

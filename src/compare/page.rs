@@ -18,7 +18,7 @@ use crate::report::charts::{
 
 #[doc(hidden)]
 pub fn create_html_page(comparison: &Comparison, pictures: &[ComparisonChart]) -> String {
-    let answer = Standings::new(comparison).state_result(&[]);
+    let answer = Standings::new(comparison).summarize_result(&[]);
     create_page_with_answer(comparison, &answer, pictures)
 }
 

@@ -59,7 +59,7 @@ impl<'a> Series<'a> {
         &self.points[0].comparison.scenario
     }
 
-    pub(crate) fn state_result(&self) -> String {
+    pub(crate) fn summarize_result(&self) -> String {
         self.list_standings().state_effect_of_key(self.keys[0])
     }
 
@@ -116,7 +116,7 @@ impl<'a> Series<'a> {
         let mut figures = charts.iter().map(|chart| format_html_figure(&chart.svg));
 
         // The tables of several contestants fill screens, so the main charts come first.
-        let mut content = format_html_answer(&self.state_result());
+        let mut content = format_html_answer(&self.summarize_result());
         content.extend(figures.by_ref().take(2));
 
         let regions = regions::list_regions(self.list_results()).len();

@@ -1,11 +1,10 @@
 //! Clock faults: steps, drift, and stopped clocks.
 
-use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{
     COMMON, FOR, FaultAction, FaultKind, OPTIONAL_FOR, TARGET, TIME, parse_target,
     require_single_key,
 };
-use crate::base::keys::{Key, KeyKind, SettingValue, Target};
+use crate::base::keys::{Key, KeyKind};
 use crate::clocks::ClockChange::{Ahead, Back, Drift, Stop};
 use crate::clocks::{DriftRate, MAX_DRIFT_PPM};
 
@@ -38,16 +37,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             })
         }),
         counter: Some("clocks_stepped"),
-        generators: &[FaultGenerator::new(
-            27,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.add_repeated_fault(300.0, 5_000.0)
-                    .set_random_target("target");
-                let direction = if draw.flip_coin() { "ahead" } else { "back" };
-                draw.set_random_duration(direction, 1.0, 10_000.0);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -78,25 +67,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             })
         }),
         counter: Some("clocks_drifted"),
-        generators: &[
-            FaultGenerator::new(28, ClusterRequirement::Nodes(1), |draw| {
-                limit_clock_drift(draw);
-
-                // With probability 1/2, all clocks also have an initial offset and a constant
-                // drift.
-                if draw.flip_coin() {
-                    draw.set_random_duration("offset", 0.1, 1_000.0)
-                        .set_random_integer("drift", 10, 50_000);
-                }
-
-                draw.add_repeated_fault(300.0, 5_000.0)
-                    .set_random_target("target");
-                let direction = if draw.flip_coin() { "fast" } else { "slow" };
-                draw.set_random_integer(direction, 1_000, 400_000)
-                    .set_random_fault_duration(50.0, 3_000.0);
-            }),
-            FaultGenerator::new(33, ClusterRequirement::Nodes(1), add_slow_leader_clocks),
-        ],
         ..COMMON
     },
     FaultKind {
@@ -114,15 +84,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             })
         }),
         counter: Some("clocks_stopped"),
-        generators: &[FaultGenerator::new(
-            29,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.add_repeated_fault(300.0, 5_000.0)
-                    .set_random_target("target");
-                draw.set_random_fault_duration(50.0, 3_000.0);
-            },
-        )],
         ..COMMON
     },
 ];
@@ -140,18 +101,3 @@ const DRIFT: KeyKind = KeyKind::Count {
     max: MAX_DRIFT_PPM,
     unit: "parts per million",
 };
-
-/// Leaders with slow clocks keep their leases for too long.
-pub(super) fn add_slow_leader_clocks(draw: &mut SettingsSampler<'_>) {
-    limit_clock_drift(draw);
-    draw.add_repeated_fault(200.0, 2_000.0)
-        .set_target("target", Target::Leader);
-    draw.set_random_integer("slow", 100_000, 400_000)
-        .set_random_fault_duration(300.0, 3_000.0);
-}
-
-/// Several drift faults on one clock add up. Leases tolerate only a limited drift.
-fn limit_clock_drift(draw: &mut SettingsSampler<'_>) {
-    draw.select_section(|drawn| &mut drawn.clock)
-        .set_toml_key("drift_most", SettingValue::Count(500_000));
-}

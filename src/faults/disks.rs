@@ -1,8 +1,7 @@
 //! Disk faults, and the limit on the number of damaged disks.
 
-use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{COMMON, FOR, FaultAction, FaultKind, ProbabilitySetting, TARGET, TIME, parse_target};
-use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target};
+use crate::base::keys::{Key, KeyKind, KeyProblem, Settings};
 use crate::base::{NodeId, SimDuration};
 use crate::storage::DiskFault;
 
@@ -23,11 +22,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         },
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Stalled, table))),
         counter: Some("syncs_stalled"),
-        generators: &[FaultGenerator::new(
-            21,
-            ClusterRequirement::Nodes(1),
-            add_random_disk_fault,
-        )],
         ..COMMON
     },
     FaultKind {
@@ -60,16 +54,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             Ok(create_disk_fault(DiskFault::Slow { factor, by }, table))
         }),
         counter: Some("syncs_slowed"),
-        generators: &[FaultGenerator::new(
-            22,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.add_repeated_fault(500.0, 5_000.0)
-                    .set_random_target("target");
-                draw.set_random_duration("by", 1.0, 300.0)
-                    .set_random_fault_duration(50.0, 3_000.0);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -98,20 +82,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "disk",
             counter: "syncs_failed",
         }),
-        generators: &[FaultGenerator::new(
-            23,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                if draw.flip_coin() {
-                    draw.select_section(|drawn| &mut drawn.disk)
-                        .set_random_probability("fail_sync", 0.001, 0.02);
-                } else {
-                    draw.add_repeated_fault(500.0, 5_000.0)
-                        .set_random_target("target");
-                    draw.set_random_integer("count", 1, 5);
-                }
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -131,11 +101,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         },
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Full, table))),
         counter: Some("writes_refused"),
-        generators: &[FaultGenerator::new(
-            24,
-            ClusterRequirement::Nodes(1),
-            add_random_disk_fault,
-        )],
         ..COMMON
     },
     FaultKind {
@@ -159,19 +124,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "disk",
             counter: "records_rotted",
         }),
-        generators: &[FaultGenerator::new(
-            25,
-            ClusterRequirement::Nodes(3),
-            |draw| {
-                if draw.flip_coin() {
-                    draw.select_section(|drawn| &mut drawn.disk)
-                        .set_random_probability("bit_rot", 0.01, 0.3);
-                } else {
-                    draw.add_repeated_fault(1_000.0, 10_000.0)
-                        .set_target("target", Target::Random);
-                }
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -192,15 +144,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         parse: Some(|table| Ok(create_disk_fault(DiskFault::Lies, table))),
         counter: Some("writes_forgotten"),
         is_tolerated: false,
-        generators: &[FaultGenerator::new(
-            26,
-            ClusterRequirement::Nodes(3),
-            |draw| {
-                draw.add_repeated_fault(1_000.0, 10_000.0)
-                    .set_target("target", Target::Random);
-                draw.set_random_fault_duration(50.0, 3_000.0);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -209,14 +152,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "disk",
             counter: "writes_torn",
         }),
-        generators: &[FaultGenerator::new(
-            20,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.select_section(|drawn| &mut drawn.disk)
-                    .set_random_probability("torn", 0.9, 1.0);
-            },
-        )],
         ..COMMON
     },
 ];
@@ -239,12 +174,6 @@ fn create_disk_fault(fault: DiskFault, table: &Settings) -> FaultAction {
         ailment: fault,
         target: parse_target(table),
     }
-}
-
-fn add_random_disk_fault(draw: &mut SettingsSampler<'_>) {
-    draw.add_repeated_fault(500.0, 5_000.0)
-        .set_random_target("target");
-    draw.set_random_fault_duration(10.0, 3_000.0);
 }
 
 /// Faults with random targets damage at most as many disks as the protocol tolerates.

@@ -2,7 +2,7 @@
 //!
 //! These types are exhaustive, so they cannot grow. The simulator converts them to [`ScheduledFault`]
 //! and [`FaultAction`], which can. A kind of fault without a variant is an [`Action::Admin`] with a
-//! reserved command. So the public schedule is complete, and a program can remove or move any fault.
+//! reserved command (`carriers.rs`). So the public schedule is complete, and a program can remove or move any fault.
 
 use std::fmt;
 
@@ -176,22 +176,7 @@ impl ScheduledFault {
     }
 }
 
-const KILL: &str = "fault:kill";
-const SHUTDOWN: &str = "fault:shutdown";
-
 impl Action {
-    /// Creates the fault `kill`: the processes of the nodes end at once, and their hosts keep running.
-    pub fn kill(target: Target) -> Self {
-        let command = KILL.to_owned();
-        Action::Admin { command, target }
-    }
-
-    /// Creates the fault `shutdown`: the processes of the nodes stop in order.
-    pub fn shutdown(target: Target) -> Self {
-        let command = SHUTDOWN.to_owned();
-        Action::Admin { command, target }
-    }
-
     /// Returns the name of the fault in scenarios, such as `crash`.
     pub fn kind(&self) -> &'static str {
         self.to_private().kind()
@@ -246,9 +231,11 @@ macro_rules! conversions {
     ($($Variant:ident $fields:tt,)+) => {
         impl Action {
             fn to_private(&self) -> FaultAction {
+                if let Some(reserved) = self.decode_reserved_command() {
+                    return reserved;
+                }
+
                 match self.clone() {
-                    Action::Admin { command, target } if command == KILL => FaultAction::Kill(target),
-                    Action::Admin { command, target } if command == SHUTDOWN => FaultAction::Shutdown(target),
                     $(Action::$Variant $fields => FaultAction::$Variant $fields,)+
                 }
             }

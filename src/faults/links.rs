@@ -1,6 +1,5 @@
 //! Faults of links between nodes: stalled, slow and degraded links.
 
-use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{COMMON, FOR, FaultAction, FaultKind, OPTIONAL_FOR, TIME, require_single_key};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, keys};
 use crate::concat_slices;
@@ -24,15 +23,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         },
         parse: Some(|table| Ok(create_link_fault(LinkEffect::Clog, table))),
         counter: Some("messages_clogged"),
-        generators: &[FaultGenerator::new(
-            5,
-            ClusterRequirement::Nodes(2),
-            |draw| {
-                draw.add_repeated_fault(100.0, 3_000.0)
-                    .set_random_fault_duration(20.0, 2_000.0);
-                set_random_link_endpoints(draw);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -57,16 +47,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             ))
         }),
         counter: Some("messages_slowed"),
-        generators: &[FaultGenerator::new(
-            6,
-            ClusterRequirement::Nodes(2),
-            |draw| {
-                draw.add_repeated_fault(100.0, 3_000.0)
-                    .set_random_fault_duration(50.0, 3_000.0);
-                draw.set_random_duration("by", 1.0, 1_000.0);
-                set_random_link_endpoints(draw);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -86,29 +66,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: is_link_impairment,
         parse: Some(|table| Ok(create_link_fault(parse_link_impairment(table)?, table))),
         counter: Some("messages_degraded"),
-        generators: &[FaultGenerator::new(
-            7,
-            ClusterRequirement::Nodes(2),
-            |draw| {
-                draw.add_repeated_fault(100.0, 3_000.0)
-                    .set_random_fault_duration(50.0, 3_000.0);
-
-                match draw.random_below(5) as usize {
-                    3 => {
-                        draw.set_random_probability("reorder", 0.1, 1.0);
-                        draw.set_random_duration("reorder_by", 1.0, 500.0)
-                    }
-                    4 => draw.set_random_integer("bandwidth", 100_000, 2_000_000),
-                    effect => draw.set_random_probability(
-                        ["loss", "duplicate", "corrupt"][effect],
-                        0.1,
-                        1.0,
-                    ),
-                };
-
-                set_random_link_endpoints(draw);
-            },
-        )],
         ..COMMON
     },
 ];
@@ -196,12 +153,4 @@ fn parse_link_impairment(table: &Settings) -> Result<LinkEffect, KeyProblem> {
     let one = "a `degrade` needs exactly one of `loss`, `duplicate`, `corrupt`, `reorder` and \
          `bandwidth`";
     require_single_key(set, "loss", one)
-}
-
-fn set_random_link_endpoints(draw: &mut SettingsSampler<'_>) {
-    for end in ["from", "to"] {
-        if draw.random_below(4) > 0 {
-            draw.set_random_target(end);
-        }
-    }
 }

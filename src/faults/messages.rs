@@ -1,10 +1,7 @@
 //! Faults that affect single messages.
 
-use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{COMMON, FaultAction, FaultKind, ProbabilitySetting, TIME, holds};
-use crate::base::keys::{
-    Key, KeyKind, KeyProblem, ScenarioItem, SettingValue, Settings, Target, keys,
-};
+use crate::base::keys::{Key, KeyKind, KeyProblem, ScenarioItem, Settings, Target, keys};
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 
@@ -107,11 +104,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| find_message_effect(action) == Some(MessageEffect::Drop),
         parse: Some(|table| Ok(create_message_fault(MessageEffect::Drop, table))),
         counter: Some("messages_dropped"),
-        generators: &[FaultGenerator::new(
-            8,
-            ClusterRequirement::Nodes(1),
-            add_random_message_fault,
-        )],
         ..COMMON
     },
     FaultKind {
@@ -123,20 +115,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(find_message_effect(action), Some(MessageEffect::Delay(_))),
         parse: Some(parse_delay),
         counter: Some("messages_delayed"),
-        generators: &[
-            FaultGenerator::new(9, ClusterRequirement::Nodes(1), |draw| {
-                add_random_message_fault(draw);
-                draw.set_random_duration("by", 10.0, 3_000.0);
-            }),
-            FaultGenerator::new(34, ClusterRequirement::Stragglers, |draw| {
-                // A delayed message may arrive after an election, or after a restart of its sender.
-                let kinds = draw.swarm.stragglers;
-                let kind = kinds[draw.random_below(kinds.len() as u64) as usize];
-                add_random_message_fault(draw);
-                draw.set_toml_key("message", SettingValue::Text(kind.to_owned()));
-                draw.set_random_duration("by", 200.0, 5_000.0);
-            }),
-        ],
         ..COMMON
     },
     FaultKind {
@@ -155,12 +133,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "network",
             counter: "messages_duplicated",
         }),
-        generators: &[
-            FaultGenerator::new(1, ClusterRequirement::Nodes(1), |draw| {
-                draw.set_random_probability("duplicate", 0.005, 0.3);
-            }),
-            FaultGenerator::new(10, ClusterRequirement::Nodes(1), add_random_message_fault),
-        ],
         ..COMMON
     },
     FaultKind {
@@ -169,13 +141,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "network",
             counter: "messages_lost",
         }),
-        generators: &[FaultGenerator::new(
-            0,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.set_random_probability("loss", 0.005, 0.3);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -184,13 +149,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "network",
             counter: "messages_corrupted",
         }),
-        generators: &[FaultGenerator::new(
-            2,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.set_random_probability("corrupt", 0.005, 0.1);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -199,14 +157,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "network",
             counter: "messages_reordered",
         }),
-        generators: &[FaultGenerator::new(
-            3,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.set_random_probability("reorder", 0.01, 0.5)
-                    .set_random_duration("reorder_by", 1.0, 500.0);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -215,15 +165,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             section: "network",
             counter: "messages_lost_in_bursts",
         }),
-        generators: &[FaultGenerator::new(
-            4,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.set_random_probability("burst_loss", 0.5, 1.0);
-                draw.set_random_duration("burst_every", 1_000.0, 20_000.0);
-                draw.set_random_duration("burst_lasts", 20.0, 2_000.0);
-            },
-        )],
         ..COMMON
     },
 ];
@@ -296,10 +237,4 @@ fn find_message_effect(action: &FaultAction) -> Option<MessageEffect> {
         FaultAction::Hold(_) => Some(MessageEffect::Delay(SimDuration::ZERO)),
         _ => None,
     }
-}
-
-fn add_random_message_fault(draw: &mut SettingsSampler<'_>) {
-    draw.add_repeated_fault(100.0, 2_000.0);
-    draw.set_random_integer("nth", 1, 20)
-        .set_random_integer("count", 1, 50);
 }

@@ -2,13 +2,11 @@
 //!
 //! * [`ToleratedFaults`] lists the kinds of fault that a protocol must survive.
 //! * [`Fault`] is an entry of the fault schedule, which the simulator executes.
-//! * [`swarm`] draws a fault schedule for each seed.
+//! * [`swarm`] has the settings of the search, which draws a fault schedule for each seed.
 //!
 //! A `FaultKind` declares each kind of fault, with its keys and counters.
 
-mod bursts;
 mod clocks;
-pub(crate) mod conditions;
 mod disks;
 mod holds;
 mod interface;
@@ -18,10 +16,7 @@ mod moments;
 mod nodes;
 mod partitions;
 mod schedule;
-mod storms;
-mod strays;
 pub mod swarm;
-mod themes;
 
 pub use disks::DamagedDisks;
 pub(crate) use holds::NodeChange;
@@ -34,13 +29,11 @@ pub use partitions::PartitionShape;
 pub use schedule::FaultAction;
 pub(crate) use schedule::ScheduledFault;
 pub use schedule::{Healing, When};
-pub(crate) use themes::choose_item;
 
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, KeyProblem, ScenarioItem, Section, Settings, Target, keys};
 pub use crate::clocks::ClockChange;
 use crate::concat_slices;
-use swarm::FaultGenerator;
 
 #[allow(deprecated)]
 pub use crate::deprecated::MessageVerb;
@@ -70,10 +63,6 @@ pub struct FaultKind {
     pub probability: Option<ProbabilitySetting>,
     /// If true, protocols must tolerate this kind of fault, unless they declare an exception.
     is_tolerated: bool,
-    /// If true, versions 1 and 2 of the search inject this kind of fault only if the key `kinds`
-    /// names it. Every new kind needs this, because their seeds must produce the same runs.
-    is_opt_in: bool,
-    generators: &'static [FaultGenerator],
 }
 
 impl FaultKind {
@@ -103,8 +92,6 @@ const COMMON: FaultKind = FaultKind {
     counter: None,
     probability: None,
     is_tolerated: true,
-    is_opt_in: false,
-    generators: &[],
 };
 
 /// The reference documentation lists the kinds of fault in the order of `KINDS`.
@@ -130,6 +117,10 @@ pub(crate) fn is_disk_fault(name: &str) -> bool {
 
 pub(crate) fn is_clock_fault(name: &str) -> bool {
     clocks::KINDS.iter().any(|kind| kind.name == name)
+}
+
+pub(crate) fn is_link_fault(name: &str) -> bool {
+    links::KINDS.iter().any(|kind| kind.name == name)
 }
 
 pub(crate) fn is_message_fault(name: &str) -> bool {

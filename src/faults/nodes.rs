@@ -1,11 +1,10 @@
 //! Faults of whole nodes: crashes, exits, restarts, pauses, lost disks, slow nodes, and admin commands.
 
-use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{
     COMMON, FOR, FaultAction, FaultKind, MAX_DOWN, OPTIONAL_FOR, PERIOD, TARGET, TIME, parse_target,
 };
 use crate::base::SimDuration;
-use crate::base::keys::{Key, KeyKind, ScenarioItem, SettingValue, Settings, Target, keys};
+use crate::base::keys::{Key, KeyKind, ScenarioItem, Settings, keys};
 
 pub(super) const KINDS: &[FaultKind] = &[
     FaultKind {
@@ -18,38 +17,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, FaultAction::Crash(_)),
         parse: Some(|table| Ok(FaultAction::Crash(parse_target(table)))),
         counter: Some("crashes"),
-        generators: &[
-            FaultGenerator::new(12, ClusterRequirement::Nodes(1), |draw| {
-                draw.add_repeated_fault(100.0, 5_000.0)
-                    .set_random_target("target");
-                draw.set_random_fault_duration(1.0, 3_000.0)
-                    .limit_unavailable_nodes();
-            }),
-            FaultGenerator::new(13, ClusterRequirement::Nodes(1), |draw| {
-                // If all nodes crash at once, every copy of an unsynced write can be lost.
-                draw.add_repeated_fault(1_000.0, 10_000.0)
-                    .set_target("target", Target::All);
-                draw.set_random_fault_duration(1.0, 1_000.0);
-            }),
-            FaultGenerator::new(30, ClusterRequirement::Nodes(1), |draw| {
-                // Fast restarts expose protocols that do not persist a vote or promise.
-                draw.add_repeated_fault(10.0, 500.0);
-                let several = draw.swarm.nodes > 2 && draw.random_below(3) == 0;
-                let target = if several {
-                    Target::Minority
-                } else {
-                    Target::Random
-                };
-                draw.set_target("target", target);
-                draw.set_random_fault_duration(0.5, 20.0);
-            }),
-            FaultGenerator::new(31, ClusterRequirement::Nodes(1), |draw| {
-                // Each new leader must preserve the committed operations of the crashed leader.
-                draw.add_repeated_fault(30.0, 1_000.0)
-                    .set_target("target", Target::Leader);
-                draw.set_random_fault_duration(1.0, 1_000.0);
-            }),
-        ],
         ..COMMON
     },
     FaultKind {
@@ -62,12 +29,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, FaultAction::Kill(_)),
         parse: Some(|table| Ok(FaultAction::Kill(parse_target(table)))),
         counter: Some("crashes"),
-        is_opt_in: true,
-        generators: &[FaultGenerator::new(
-            35,
-            ClusterRequirement::Nodes(1),
-            draw_exits,
-        )],
         ..COMMON
     },
     FaultKind {
@@ -80,12 +41,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, FaultAction::Shutdown(_)),
         parse: Some(|table| Ok(FaultAction::Shutdown(parse_target(table)))),
         counter: Some("crashes"),
-        is_opt_in: true,
-        generators: &[FaultGenerator::new(
-            36,
-            ClusterRequirement::Nodes(1),
-            draw_exits,
-        )],
         ..COMMON
     },
     FaultKind {
@@ -111,16 +66,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, FaultAction::Pause(_)),
         parse: Some(|table| Ok(FaultAction::Pause(parse_target(table)))),
         counter: Some("pauses"),
-        generators: &[FaultGenerator::new(
-            16,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.add_repeated_fault(200.0, 5_000.0)
-                    .set_random_target("target");
-                draw.set_random_fault_duration(10.0, 3_000.0)
-                    .limit_unavailable_nodes();
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -139,18 +84,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             })
         }),
         counter: Some("crashes_in_loops"),
-        generators: &[FaultGenerator::new(
-            14,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.add_repeated_fault(1_000.0, 10_000.0)
-                    .set_random_target("target");
-                draw.set_random_integer("times", 2, 30)
-                    .set_random_duration("up", 1.0, 500.0);
-                draw.set_random_fault_duration(1.0, 500.0)
-                    .limit_unavailable_nodes();
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -168,15 +101,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             })
         }),
         counter: Some("crashes_in_turn"),
-        generators: &[FaultGenerator::new(
-            15,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.add_repeated_fault(1_000.0, 10_000.0)
-                    .set_random_duration("up", 1.0, 1_000.0);
-                draw.set_random_fault_duration(1.0, 1_000.0);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -189,15 +113,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         matches: |action| matches!(action, FaultAction::Replace(_)),
         parse: Some(|table| Ok(FaultAction::Replace(parse_target(table)))),
         counter: Some("disks_lost"),
-        generators: &[FaultGenerator::new(
-            18,
-            ClusterRequirement::Nodes(3),
-            |draw| {
-                draw.add_repeated_fault(2_000.0, 10_000.0)
-                    .set_target("target", Target::Random);
-                draw.set_random_fault_duration(1.0, 2_000.0);
-            },
-        )],
         ..COMMON
     },
     FaultKind {
@@ -215,16 +130,6 @@ pub(super) const KINDS: &[FaultKind] = &[
             })
         }),
         counter: Some("deliveries_slowed"),
-        generators: &[FaultGenerator::new(
-            17,
-            ClusterRequirement::Nodes(1),
-            |draw| {
-                draw.add_repeated_fault(500.0, 5_000.0)
-                    .set_random_target("target");
-                draw.set_random_duration("service_time", 0.1, 50.0)
-                    .set_random_fault_duration(50.0, 3_000.0);
-            },
-        )],
         ..COMMON
     },
 ];
@@ -244,22 +149,6 @@ pub(super) const ADMIN: FaultKind = FaultKind {
             target: parse_target(table),
         })
     }),
-    generators: &[FaultGenerator::new(
-        19,
-        ClusterRequirement::AdminCommands,
-        |draw| {
-            for command in draw.swarm.list_random_commands() {
-                let name = SettingValue::Text(command.name.to_owned());
-                draw.add_repeated_fault(60.0, 2_000.0)
-                    .set_toml_key("command", name);
-                // Most admin commands have an effect only on the leader.
-                match draw.random_below(3) {
-                    0 => draw.set_random_target("target"),
-                    _ => draw.set_target("target", Target::Leader),
-                };
-            }
-        },
-    )],
     ..COMMON
 };
 
@@ -297,18 +186,6 @@ const COMMAND: Key = Key::new(
     KeyKind::Name(ScenarioItem::Command),
     "Name of the admin command, followed by node ids if the command needs them.",
 );
-
-fn draw_exits(draw: &mut SettingsSampler<'_>) {
-    draw.add_repeated_fault(100.0, 5_000.0);
-
-    // Only a leader has something to hand over.
-    match draw.random_below(2) {
-        0 => draw.set_random_target("target"),
-        _ => draw.set_target("target", Target::Leader),
-    };
-    draw.set_random_fault_duration(1.0, 3_000.0)
-        .limit_unavailable_nodes();
-}
 
 fn parse_uptime(table: &Settings) -> SimDuration {
     table.duration("up").unwrap_or(SimDuration::from_secs(1))

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use super::schedule::selects_no_link;
-use super::swarm::{ClusterRequirement, FaultGenerator, SettingsSampler};
 use super::{COMMON, FaultAction, FaultKind, OPTIONAL_FOR, require_single_key};
 use crate::base::keys::{Key, KeyKind, KeyProblem, Settings, Target, keys};
 use crate::base::{Draw, NodeId, Probability};
@@ -138,17 +137,6 @@ pub(super) const KINDS: &[FaultKind] = &[
         parse: Some(|table| Ok(FaultAction::Partition(parse_partition_shape(table)?))),
         // A partition without traffic between its sides has no effect.
         counter: Some("messages_blocked"),
-        generators: &[
-            FaultGenerator::new(11, ClusterRequirement::Nodes(2), |draw| {
-                // Some seeds have two partition faults, which may overlap in time.
-                for _ in 0..=draw.random_below(2) {
-                    draw.add_repeated_fault(150.0, 3_000.0)
-                        .set_random_fault_duration(20.0, 3_000.0);
-                    choose_random_partition(draw);
-                }
-            }),
-            FaultGenerator::new(32, ClusterRequirement::Nodes(2), add_leader_isolation_fault),
-        ],
         ..COMMON
     },
     FaultKind {
@@ -323,44 +311,4 @@ pub(super) fn explain_ineffective_partition(
     };
 
     Some(KeyProblem::new(shape.toml_key(), message).conflicting_with("nodes"))
-}
-
-fn choose_random_partition(draw: &mut SettingsSampler<'_>) {
-    let nodes = draw.swarm.nodes;
-    // Partitions 6 to 10 need at least three nodes. Partition 11 is a mesh and needs exactly five
-    // nodes.
-    let partial = u64::from(nodes >= 3) * 5 + u64::from(nodes == 5);
-    match draw.random_below(6 + partial) {
-        0 | 1 => draw.set_target("isolate", Target::Leader),
-        2 => draw.set_target("isolate", Target::Random),
-        3 if nodes > 2 => draw.set_target("isolate", Target::Minority),
-        3 | 4 => draw
-            .set_target("one_way_from", Target::Random)
-            .set_target("one_way_to", Target::All),
-        5 => draw.set_random_probability("random", 0.3, 1.0),
-        6 => draw.set_target("bridge", Target::Random),
-        7 => draw.set_target("star", Target::Random),
-        8 => draw.set_target("ring", Target::All),
-        9 => draw.set_shuffled_node_list("chain"),
-        10 => draw
-            .set_target("one_way_from", Target::Leader)
-            .set_target("one_way_to", Target::Minority),
-        _ => draw.set_shuffled_node_list("mesh"),
-    };
-}
-
-/// An isolated leader does not notice the election of a new leader.
-fn add_leader_isolation_fault(draw: &mut SettingsSampler<'_>) {
-    draw.add_repeated_fault(200.0, 2_000.0)
-        .set_random_fault_duration(100.0, 2_000.0);
-
-    match draw.random_below(4) {
-        0 => draw
-            .set_target("one_way_from", Target::Leader)
-            .set_target("one_way_to", Target::All),
-        1 => draw
-            .set_target("one_way_from", Target::All)
-            .set_target("one_way_to", Target::Leader),
-        _ => draw.set_target("isolate", Target::Leader),
-    };
 }

@@ -2,7 +2,8 @@
 
 use crate::base::keys::{Key, KeyKind, SettingValue, Settings};
 use crate::scenario::ProtocolSpec;
-use crate::scenario::draws::{Table, list_draws};
+use crate::scenario::Table;
+use crate::scenario::search::draws::list_draws;
 
 pub(super) fn describe_draws(protocol: &ProtocolSpec, key: &Key) -> String {
     if protocol.runs_program() || matches!(key.kind, KeyKind::Moments(_)) {

@@ -1,10 +1,10 @@
-//! Describes the defaults of each edition, and the keys that the editions have replaced.
+//! Describes the defaults of each edition, the versions of the search, and the keys that the editions have replaced.
 
 use super::Reference;
 use super::guide::format_markdown_table;
 use crate::base::keys::Key;
 use crate::faults::list_schedulable_fault_kinds;
-use crate::scenario::{EDITION_CHANGES, EditionChange};
+use crate::scenario::{EDITION_CHANGES, EditionChange, search};
 
 /// True for a key that new scenarios do not need. The manual lists it only among the older names.
 pub(super) fn is_older_name(section: &str, key: &Key) -> bool {
@@ -43,6 +43,12 @@ fn format_defaults(change: &EditionChange, quote: fn(&str) -> String) -> [String
             quote(value)
         }
     })
+}
+
+pub(super) fn format_table_of_versions() -> String {
+    let changes = search::CHANGES.iter();
+    let rows = changes.map(|(_, version, effect)| vec![version.to_string(), (*effect).to_owned()]);
+    format_markdown_table(&["version", "change"], &Vec::from_iter(rows))
 }
 
 impl Reference {

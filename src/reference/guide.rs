@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
-use super::editions::{describe_default, is_older_name, quote_as_code};
+use super::editions::{describe_default, format_table_of_versions, is_older_name, quote_as_code};
 use super::explain::{DISTRIBUTIONS, describe_required_keys, find_fault_counter_name};
 use super::output_names::format_table_of_messages;
 use super::{NameCategory, Reference, Topic, join_key_path};
@@ -210,6 +210,7 @@ impl Reference {
                 format_glossary(["observation", "occurs if"], others),
             ),
             ("{editions}", self.format_table_of_editions()),
+            ("{versions}", format_table_of_versions()),
             ("{older keys}", self.format_table_of_older_keys()),
             ("{effects}", format_counter_table(true)),
             ("{events}", format_counter_table(false)),

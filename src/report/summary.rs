@@ -15,10 +15,10 @@ use crate::history::{Completion, HistoryOperation, OutcomeCounts};
 use crate::monitor::Election;
 use crate::run::{
     CheckResult, CheckStatus, FaultOccurrence, LIVENESS, MeasurementResult, Measures,
-    OutageAccount, Outcome, PANIC, ReadStaleness, WriteLosses, create_scenario_for_seed,
-    name_faults_of_seed, unfold,
+    OutageAccount, Outcome, PANIC, ReadStaleness, WriteLosses, create_scenario_for_seed, unfold,
 };
 use crate::scenario::Scenario;
+use crate::scenario::search::name_faults_of_seed;
 
 /// Formats the tables of a run: its checks, operations, latencies and counters.
 ///

@@ -438,7 +438,7 @@ fn find_first_harmful_fault(scenario: &Scenario, outcome: &Outcome) -> Option<Si
 
 /// Beyond its fault model, even a correct protocol can fail a check, or lose its quorum for good.
 fn explain_exceeded_max_down(outcome: &mut Outcome) {
-    let Some(exceeded) = &outcome.injections.exceeded_max_down else {
+    let Some(exceeded) = outcome.private().exceeded_max_down.clone() else {
         return;
     };
 

@@ -70,10 +70,11 @@ mod setup;
 mod simulate;
 mod stall;
 mod states;
-mod swarm;
 mod trace;
 mod transaction_accounts;
 
+pub use crate::scenario::search::{create_scenario_for_seed, unfold};
+pub use crate::scenario::written::to_toml;
 pub use cause::Cause;
 pub(crate) use caveats::{CaveatTally, Caveats};
 #[doc(hidden)]
@@ -109,8 +110,6 @@ pub use protocol::{Protocol, ProtocolRunner};
 pub(crate) use serving_nodes::create_clients_of_serving_nodes;
 pub use simulate::Simulation;
 pub use states::ReachedState;
-pub(crate) use swarm::name_faults_of_seed;
-pub use swarm::{create_scenario_for_seed, to_toml, unfold};
 pub(crate) use trace::describe_message_loss;
 pub use trace::{TraceLine, Watcher};
 

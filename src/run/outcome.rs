@@ -154,14 +154,6 @@ impl Deref for PrivateOutcome {
 }
 
 impl Outcome {
-    pub(crate) fn private(&self) -> &PrivateOutcome {
-        &self.injections
-    }
-
-    pub(crate) fn private_mut(&mut self) -> &mut PrivateOutcome {
-        &mut self.injections
-    }
-
     /// Adds the cause of a violation. The caller finds the place of the result in `checks`.
     pub(super) fn record_report(&mut self, name: &'static str, report: CheckReport) -> CheckResult {
         let mut result = CheckResult {

@@ -3,10 +3,10 @@
 //! A seed replaces these fields by those of its variant, and by the settings that it draws. An
 //! assignment takes precedence, as a key in the file does.
 
+use super::search::Swarm;
 use super::{Limits, Scenario};
 use crate::base::keys::Settings;
 use crate::clocks::ClockConfig;
-use crate::faults::swarm::Swarm;
 use crate::network::{LinkConfig, NetworkConfig};
 use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;

@@ -1,7 +1,5 @@
 //! Declares and decodes the sections `[check]` and `[liveness]`.
 
-use std::sync::Arc;
-
 use super::decode::{DecodedTable, Decoder};
 use super::document::DecodedNetwork;
 use super::sections::{EXPECT, SWARM, YEAR};
@@ -194,7 +192,6 @@ impl Decoder<'_> {
         self.add_nonempty_section_settings("[check]", &table.settings);
 
         self.private.check = CheckSettings::from_settings(&table.settings);
-        Arc::make_mut(&mut self.private.sections).check = table.settings.clone();
         let CheckSettings {
             levels: written,
             stops_at_violation,

@@ -13,6 +13,7 @@ use super::diagnostics::{
     point_to_related_key, quote_input, suggest_protocols, suggest_valid_names,
 };
 use super::pins::is_pin_section;
+use super::search::{Version, list_random_fault_kinds};
 use super::sections::{MAX_NODES, list_sections};
 use super::sources::{ScenarioFiles, SourceFile};
 use super::{
@@ -27,8 +28,6 @@ use crate::base::{Digest, ForkedSeed, NodeId, Probability, Seed, SimDuration};
 use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::list_schedulable_fault_kinds;
-use crate::faults::swarm::list_random_fault_kinds;
-use crate::guest::ServerConfig;
 use crate::monitor::{DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS};
 use crate::network::topology::Topology;
 
@@ -56,7 +55,7 @@ pub(super) struct Decoder<'p> {
     pub(super) contestant: Option<String>,
     pub(super) tables: Vec<SectionSettings>,
     /// The value of `swarm.version`, once `[swarm]` is decoded.
-    pub(super) search_version: u64,
+    pub(super) search_version: Version,
     /// The decoders of the sections fill it in.
     pub(super) private: PrivatePart,
     pub(super) key: &'static str,
@@ -96,7 +95,7 @@ impl<'p> Decoder<'p> {
             contestants: BTreeSet::new(),
             contestant: None,
             tables: Vec::new(),
-            search_version: 1,
+            search_version: Version(1),
             private: PrivatePart::default(),
             key: "",
             problems: Vec::new(),
@@ -452,18 +451,11 @@ impl<'p> Decoder<'p> {
             Some(range) if value.get_ref().as_str().is_some_and(is_word) => {
                 self.report_unexpected_value(value, range)
             }
-            _ if self.is_table_of_texts(key) => {
+            _ if self.has_servers() && key.is_table_of_texts() => {
                 self.decode_named_texts(value).map(SettingValue::Table)
             }
             _ => self.decode_value(key.kind, value),
         }
-    }
-
-    /// True for a key such as `servers.files`, whose table has any names. `KeyKind` cannot grow.
-    fn is_table_of_texts(&self, key: &Key) -> bool {
-        key.kind == KeyKind::ProtocolSettings
-            && self.has_servers()
-            && ServerConfig::KEYS.iter().any(|own| own.is(key))
     }
 
     fn decode_value(&mut self, kind: KeyKind, value: &Value<'_>) -> Option<SettingValue> {

@@ -11,7 +11,6 @@ use super::diagnostics::{
 };
 use super::edition::read_edition;
 use super::faults::DecodedFaults;
-use super::private_part::DecodedSections;
 use super::protocol::list_tables_for_all_links;
 use super::short_runs::exceeds_duration;
 use super::topology::DecodedTopology;
@@ -92,7 +91,6 @@ impl<'p> Decoder<'p> {
         let node_settings = self.decode_node_settings(own.as_ref(), &context);
         let DecodedFaults {
             faults,
-            tables: fault_tables,
             triggers,
             swarm,
         } = self.decode_faults(own.as_ref(), &node_settings);
@@ -118,21 +116,7 @@ impl<'p> Decoder<'p> {
             .into_iter()
             .map(ScheduledFault::into_public)
             .collect();
-        let sections = DecodedSections {
-            network: network.table.settings,
-            links: network
-                .links
-                .into_iter()
-                .map(|link| link.settings)
-                .collect(),
-            disk: disk_table.settings,
-            clock: clock.settings.clone(),
-            clients: self.locate_settings(&clients_table),
-            check: self.private.sections.check.clone(),
-            faults: faults.iter().cloned().zip(fault_tables).collect(),
-        };
-
-        let mut private = PrivatePart {
+        let private = PrivatePart {
             edition: read_edition(self.root),
             draws: swarm.as_ref().and_then(|_| self.prepare_draws()),
             node_kind: self.protocol?.node_kind(),
@@ -140,10 +124,9 @@ impl<'p> Decoder<'p> {
             has_client_places: placement.table.settings.has_key("clients"),
             ..std::mem::take(&mut self.private)
         };
-        private.set_sections(sections);
 
         let ForkedSeed { seed, forks } = self.top.settings.seed("seed")?;
-        Some(Scenario {
+        let mut scenario = Scenario {
             name,
             description: self.top.settings.text("description"),
             protocol: self.protocol?.name.to_owned(),
@@ -185,7 +168,10 @@ impl<'p> Decoder<'p> {
             overrides: Vec::new(),
             warnings: Vec::new(),
             tables: std::mem::take(&mut self.tables),
-        })
+        };
+
+        scenario.derive_first_fields().ok()?;
+        Some(scenario)
     }
 
     fn decode_limits_section(&mut self) -> DecodedTable {

@@ -248,7 +248,7 @@ impl Decoder<'_> {
             }
 
             let is_in_scope = match change.scope {
-                Scope::Swarm => super::faults::find_chance_of_swarm(&table.settings).is_some(),
+                Scope::Swarm => super::search::find_chance_of_swarm(&table.settings).is_some(),
                 _ => self.protocol.is_some_and(|own| change.applies_to(own)),
             };
             let Some(key) = section
@@ -303,7 +303,7 @@ impl Decoder<'_> {
             if has_effect {
                 scenario.private_mut().edition_changes.push(change);
             } else if change.edition <= scenario.edition() && !change.is_only_for_programs() {
-                scenario.forget_written_key(&format!("[{section}]"), key);
+                scenario.omit_default(section, key);
             }
         }
     }
@@ -318,10 +318,10 @@ impl Decoder<'_> {
 
 fn may_await_role(scenario: &Scenario) -> bool {
     let swarm = scenario.swarm.as_ref();
-    let written = &scenario.private().sections.faults;
+    let mut written = scenario.list_written_faults();
 
     swarm.is_some_and(|swarm| !swarm.settings.burst_chance.is_zero())
-        || written.iter().any(|(_, table)| awaits_role(table))
+        || written.any(|(_, table)| awaits_role(table))
 }
 
 /// What a protocol declares about all nodes and all seeds of a scenario.

@@ -7,17 +7,13 @@ use toml::de::DeTable;
 use super::decode::{DecodedTable, Decoder, Span, Value};
 use super::diagnostics::{point_to_related_key, quote_input};
 use super::edition::{fit_fault_to_edition, read_edition};
-use super::versions::{VERSION, read_version};
-use super::{Diagnostic, NodeSettings, draws, sections};
+use super::search::Swarm;
+use super::{Diagnostic, NodeSettings, sections};
 use crate::base::keys::{
-    AdminArguments, AdminCommand, AdminRequest, KeyKind, KeyProblem, Moment, MomentCondition,
-    ScenarioItem, SettingValue, Settings, Target, format_exact_duration,
+    AdminArguments, AdminCommand, AdminRequest, Moment, MomentCondition, ScenarioItem,
+    SettingValue, Target, format_exact_duration,
 };
 use crate::base::{Latency, Probability, SimTime, pluralize};
-use crate::faults::swarm::{
-    Swarm, SwarmSettings, find_clock_faults_unsafe_for_leases, find_unsafe_clock_faults,
-    list_random_fault_kinds,
-};
 use crate::faults::{
     FaultAction, FaultTrigger, MOMENT_CONDITION, SECTION, ScheduledFault,
     list_schedulable_fault_kinds,
@@ -25,8 +21,6 @@ use crate::faults::{
 
 pub(super) struct DecodedFaults {
     pub(super) faults: Vec<ScheduledFault>,
-    /// The keys of each fault.
-    pub(super) tables: Vec<Settings>,
     pub(super) triggers: Vec<FaultTrigger>,
     pub(super) swarm: Option<Swarm>,
 }
@@ -75,10 +69,6 @@ impl Decoder<'_> {
 
         DecodedFaults {
             faults,
-            tables: tables
-                .iter()
-                .map(|table| self.locate_settings(table))
-                .collect(),
             triggers,
             swarm,
         }
@@ -442,139 +432,6 @@ impl Decoder<'_> {
         let key = keys.find(|key| key.is_max_down())?;
         Some(own?.settings.count(key.name)? as u32)
     }
-
-    fn decode_swarm(
-        &mut self,
-        own: Option<&Settings>,
-        node_settings: &[NodeSettings],
-    ) -> Option<Swarm> {
-        let mut table = self.decode_section(&sections::SWARM, &[]);
-        self.search_version = table.settings.count(VERSION).unwrap_or(1);
-
-        self.protect_client_timeout(&mut table);
-        self.add_nonempty_section_settings("[swarm]", &table.settings);
-
-        let protocol = self.protocol?;
-        let settings = SwarmSettings::from_settings(&table.settings);
-        self.private.max_down_of_swarm = settings.max_down;
-
-        let lacks_sizes = settings.min_nodes.is_some() && settings.list_cluster_sizes().is_empty();
-        if table.is_valid && lacks_sizes {
-            let message = match settings.max_nodes {
-                Some(_) => "`min_nodes` must not exceed `max_nodes`",
-                None => "`min_nodes` needs `max_nodes`",
-            };
-            let problem = KeyProblem::new("min_nodes", message).conflicting_with("max_nodes");
-            self.report_conflict(&problem, &[&table]);
-        }
-
-        if table.is_valid && settings.plain_seeds > Some(read_version(self.root)) {
-            let problem = KeyProblem::new("plain_seeds", "`plain_seeds` must not exceed `version`");
-            self.report_conflict(&problem.conflicting_with("version"), &[&table]);
-        }
-
-        let selected = &settings.kinds;
-        let chance = find_chance_of_swarm(&table.settings)?;
-
-        for kind in selected.iter().flatten() {
-            self.check_fault_is_tolerated(kind, table.value_span("kinds"));
-        }
-
-        // `kinds` can narrow a scenario whose variants favour other faults.
-        for kind in settings.favours.iter().flatten() {
-            let is_listed = selected.iter().flatten().any(|own| own == kind);
-            if !is_listed && !protocol.survives.contains(&kind.as_str()) {
-                let message =
-                    format!("no seed injects `{kind}`: it must be tolerated, or in `kinds`");
-                self.report_conflict(&KeyProblem::new("favours", message), &[&table]);
-            }
-        }
-
-        let mut unused = Vec::new();
-        if let Some(own) = own {
-            unused = find_clock_faults_unsafe_for_leases(protocol.varies, own);
-            for table in node_settings {
-                let merged = table.merge_with(own);
-                unused.extend(find_clock_faults_unsafe_for_leases(
-                    protocol.varies,
-                    &merged,
-                ));
-                unused.extend(find_unsafe_clock_faults(protocol.varies, &merged));
-            }
-        }
-        if settings.version < draws::FIRST_VERSION {
-            unused.extend(Swarm::list_opt_in_faults(&list_random_fault_kinds()));
-        }
-
-        let kinds = match &selected {
-            Some(selected) => {
-                let names = list_random_fault_kinds().into_iter().map(|kind| kind.name);
-                names
-                    .filter(|name| selected.iter().any(|selected| selected == name))
-                    .collect()
-            }
-            None => protocol
-                .survives
-                .iter()
-                .copied()
-                .filter(|kind| !unused.contains(kind))
-                .collect(),
-        };
-
-        // Any protocol can have other keys with these names.
-        let read_names = |name: &str, has_kind: fn(KeyKind) -> bool| {
-            let mut keys = protocol.section.keys.iter();
-            let key = keys.find(|key| key.name == name && has_kind(key.kind))?;
-            own?.texts(key.name)
-        };
-        let random_commands = read_names("random_commands", |kind| {
-            kind == KeyKind::Names(ScenarioItem::Command)
-        });
-        let chosen = read_names("moments", |kind| matches!(kind, KeyKind::Moments(_)));
-        let is_chosen = |name: &&str| {
-            chosen
-                .as_ref()
-                .is_none_or(|all| all.iter().any(|one| one == name))
-        };
-
-        let mut swarm = Swarm {
-            moments: protocol
-                .list_moments()
-                .map(|moment| moment.name)
-                .filter(is_chosen)
-                .collect(),
-            chance,
-            kinds,
-            nodes: self.nodes,
-            commands: protocol.admin_commands,
-            random_commands,
-            stragglers: protocol.stragglers,
-            message_kinds: protocol.message_kinds,
-            variations: if settings.varies_protocol {
-                protocol.varies
-            } else {
-                &[]
-            },
-            settings,
-        };
-
-        if let Some(own) = own.filter(|_| self.has_servers()) {
-            draws::keep_to_contract(&mut swarm, own);
-        }
-        Some(swarm)
-    }
-}
-
-/// Returns the probability of each kind of fault, or `None` if swarm testing is off. `table` is
-/// `[swarm]`.
-pub(super) fn find_chance_of_swarm(table: &Settings) -> Option<Probability> {
-    let default = table
-        .has_key("kinds")
-        .then(|| Probability::new(0.5))
-        .flatten();
-    let chance = table.probability("chance").or(default)?;
-
-    (!chance.is_zero()).then_some(chance)
 }
 
 /// Swarm testing may generate admin commands that have no effect, at random intervals or at

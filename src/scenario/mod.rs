@@ -21,8 +21,13 @@
 // 5. `warnings` finds the settings that cannot have an effect, and `edition` those that depend on
 //    the edition.
 // 6. `variants` repeats the last two steps for each `[[variant]]` table and cluster size.
-// 7. `versions` repeats the last three steps for the earlier versions of the search.
-// 8. `draws` selects the settings of one seed, and `of_seed` adds them to the scenario.
+// 7. `search::versions` repeats the last three steps for the earlier versions of the search.
+// 8. `search` draws the settings and faults of one seed. It edits only `tables`, from which the
+//    fields follow, and `assignments` keeps what a program has assigned to them.
+//
+// `Scenario` is exhaustive, so further settings are typed fields of `private_part`. `workload`
+// declares the properties of each workload, and other folders ask for a property, not for the kind.
+// `profile_rules` has the settings that the real server of a profile rejects.
 
 mod assignments;
 mod checks;
@@ -32,14 +37,12 @@ mod csv;
 mod decode;
 mod diagnostics;
 mod document;
-pub(crate) mod draws;
 mod edition;
 mod effects;
 mod expectations;
 mod faults;
 mod latency;
 mod node_settings;
-mod of_seed;
 mod other_protocols;
 mod overrides;
 pub(crate) mod pins;
@@ -50,6 +53,7 @@ mod program;
 mod protocol;
 mod reader;
 mod roles;
+pub(crate) mod search;
 mod section_effects;
 #[doc(hidden)]
 pub mod sections;
@@ -58,16 +62,16 @@ mod short_runs;
 mod sources;
 mod syntax;
 mod table_lists;
+mod tables;
 #[cfg(test)]
 mod tests;
 pub(crate) mod toml_strings;
 mod topology;
 mod transactions;
 mod variants;
-mod versions;
 mod warnings;
 mod workload;
-mod written;
+pub(crate) mod written;
 
 use std::borrow::Cow;
 use std::panic::Location;
@@ -104,6 +108,7 @@ pub use protocol::{
 pub use reader::{FileOpener, Opened, Reader, Source, read};
 pub use sections::{Limits, ScenarioSection, SectionRepetition, list_sections};
 pub use syntax::convert_toml_to_json;
+pub(crate) use tables::Table;
 pub(crate) use workload::Workload;
 #[doc(hidden)]
 pub use written::SectionSettings;
@@ -117,11 +122,11 @@ use crate::clocks::ClockConfig;
 #[doc(hidden)]
 pub use crate::deprecated::Entrants;
 use crate::engine::Pins;
-use crate::faults::swarm::Swarm;
 use crate::faults::{Fault, FaultTrigger};
 use crate::network::NetworkConfig;
 use crate::storage::DiskConfig;
 use crate::workload::WorkloadConfig;
+use search::Swarm;
 
 /// Everything that determines a run, together with a seed. [`read`] creates and validates it.
 ///
@@ -213,7 +218,7 @@ pub struct Scenario {
     pub overrides: Vec<String>,
     /// The settings that cannot have an effect, each with the reason.
     pub warnings: Vec<LocatedError>,
-    /// A record of all sections, for reports and for the fingerprint. No run depends on it.
+    /// The keys of all sections, from which the fields of a seed, reports and the fingerprint follow.
     #[doc(hidden)]
     pub tables: Vec<SectionSettings>,
 }

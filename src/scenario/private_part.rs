@@ -2,19 +2,17 @@
 
 use std::sync::Arc;
 
-use super::draws::Draws;
 use super::edition::EditionChange;
+use super::search::draws::Draws;
+use super::tables::{DerivedFields, Table};
 use super::variants::VariantSet;
 use super::{CheckSettings, Scenario};
 use crate::base::keys::{AdminCommand, CheckSpec, Origin, Settings};
 use crate::base::{Probability, SimDuration};
-use crate::clocks::TimerSettings;
-use crate::faults::{Fault, FaultKind};
+use crate::faults::FaultKind;
 use crate::process::INTEGER_BYTES;
 use crate::storage;
-use crate::workload::{
-    CalmWorkload, KeyOwners, KeySharing, NodeChoice, ProbeSettings, ValueSettings,
-};
+use crate::workload::{KeyOwners, KeySharing};
 
 /// The typed settings that have no public field in [`Scenario`].
 #[doc(hidden)]
@@ -25,7 +23,7 @@ pub struct PrivatePart {
     pub(super) edition_changes: Vec<&'static EditionChange>,
     pub(super) file_without_edition: FileWithoutEdition,
     pub(super) variants: VariantSet,
-    pub(super) sections: Arc<DecodedSections>,
+    pub(super) derived: DerivedFields,
     /// `None` without swarm testing, and before version 3 of the search.
     pub(crate) draws: Option<Arc<Draws>>,
 
@@ -74,19 +72,6 @@ pub(crate) struct Declarations {
     pub(crate) admin_commands: &'static [AdminCommand],
 }
 
-/// The sections to which a seed of swarm testing adds its keys.
-#[derive(Clone, PartialEq, Default, Debug)]
-pub(super) struct DecodedSections {
-    pub(super) network: Settings,
-    pub(super) links: Vec<Settings>,
-    pub(super) disk: Settings,
-    pub(super) clock: Settings,
-    pub(super) clients: Settings,
-    pub(super) check: Settings,
-    /// The faults of the file, each with its table. A program can change [`Scenario::faults`].
-    pub(super) faults: Arc<[(Fault, Settings)]>,
-}
-
 /// The path of the file, if neither it nor a base file names an edition.
 #[derive(Clone, Debug)]
 pub(super) struct FileWithoutEdition(pub(super) Option<Arc<str>>);
@@ -105,7 +90,7 @@ impl Default for PrivatePart {
             edition_changes: Vec::new(),
             file_without_edition: FileWithoutEdition(None),
             variants: VariantSet::default(),
-            sections: Arc::default(),
+            derived: DerivedFields::default(),
             draws: None,
             node_kind: NodeKind::Model,
             check: CheckSettings::from_settings(&Settings::default()),
@@ -126,33 +111,7 @@ impl Default for PrivatePart {
     }
 }
 
-impl PrivatePart {
-    /// Stores `sections`, and reads their keys that no public type has.
-    pub(super) fn set_sections(&mut self, sections: DecodedSections) {
-        let clients = &sections.clients;
-        self.calm_share = CalmWorkload::from_settings(clients).calm_share;
-        self.probe_chance = ProbeSettings::from_settings(clients).probe_chance;
-        self.serving_nodes_only = NodeChoice::from_settings(clients).serving_nodes_only;
-        self.key_sharing = KeySharing::from_settings(clients);
-        self.value_bytes = ValueSettings::from_settings(clients).value_bytes;
-        self.partial_read_back = clients.bool("partial_read_back") == Some(true);
-
-        let timers = TimerSettings::from_settings(&sections.clock);
-        self.timer_jitter = timers.jitter.unwrap_or_default();
-
-        self.sections = Arc::new(sections);
-    }
-}
-
 impl Scenario {
-    pub(crate) fn private(&self) -> &PrivatePart {
-        &self.variants
-    }
-
-    pub(crate) fn private_mut(&mut self) -> &mut PrivatePart {
-        &mut self.variants
-    }
-
     pub(crate) fn find_key_owners(&self) -> Option<KeyOwners> {
         let topology = self.network.topology.as_deref();
         KeyOwners::new(self.private().key_sharing, &self.clients, topology)
@@ -168,12 +127,12 @@ impl Scenario {
             column: 1,
         };
 
-        (!private.sections.clients.has_key("serving_nodes_only")).then(|| Arc::new(origin))
+        (!self.table(Table::Clients).has_key("serving_nodes_only")).then(|| Arc::new(origin))
     }
 
     /// Returns the place of `[clients]` in the file.
     pub(crate) fn origin_of_clients(&self) -> Option<&Arc<Origin>> {
-        self.private().sections.clients.origin.as_ref()
+        self.table(Table::Clients).origin.as_ref()
     }
 
     /// Returns the place of the protocol's section in the file.
@@ -183,29 +142,14 @@ impl Scenario {
 
     /// Returns true if a key such as `network.loss` gives a fault a probability above 0.
     pub(crate) fn has_random_fault(&self, kind: &FaultKind) -> bool {
-        let sections = &self.private().sections;
         let tables = match kind.probability {
-            Some(key) if key.section == storage::SECTION.name => vec![&sections.disk],
-            Some(_) => sections.links.iter().chain([&sections.network]).collect(),
+            Some(key) if key.section == storage::SECTION.name => &[Table::Disk][..],
+            Some(_) => &[Table::Network, Table::Links],
             None => return false,
         };
 
-        let mut chances = tables
-            .iter()
-            .filter_map(|table| table.probability(kind.name));
+        let tables = tables.iter().flat_map(|table| self.list_tables(*table));
+        let mut chances = tables.filter_map(|table| table.probability(kind.name));
         chances.any(|chance| !chance.is_zero())
-    }
-
-    /// Returns the table of the fault with this index, if the file has the fault as it is now.
-    pub(crate) fn find_table_of_fault(&self, index: usize) -> Option<&Settings> {
-        let fault = &self.faults[index];
-        let written = &self.private().sections.faults;
-        if let Some((_, table)) = written.get(index).filter(|(other, _)| other == fault) {
-            return Some(table);
-        }
-
-        let earlier = self.faults[..index].iter().filter(|other| *other == fault);
-        let mut equal = written.iter().filter(|(other, _)| other == fault);
-        equal.nth(earlier.count()).map(|(_, table)| table)
     }
 }

@@ -6,7 +6,7 @@ use super::decode::{DecodedTable, Decoder, Value};
 use super::diagnostics::quote_input;
 use super::{NodeKind, ProtocolSpec, Scenario};
 use crate::base::keys::{
-    Key, KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, format_exact_duration,
+    KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, format_exact_duration,
 };
 use crate::base::{SimDuration, SimTime};
 use crate::check::Measure;
@@ -18,18 +18,6 @@ impl ProtocolSpec {
     pub(crate) fn runs_program(&self) -> bool {
         let mut keys = self.section.keys.iter();
         keys.any(|key| key.kind == KeyKind::Program)
-    }
-
-    pub(crate) fn node_kind(&self) -> NodeKind {
-        let declares = |key: &Key| self.section.keys.iter().any(|own| own.is(key));
-
-        if !self.runs_program() {
-            NodeKind::Model
-        } else if ServerConfig::KEYS.iter().all(declares) {
-            NodeKind::Servers
-        } else {
-            NodeKind::Program
-        }
     }
 
     /// A node of Maelstrom chooses the names of its messages and critical moments.

@@ -8,10 +8,10 @@ use toml::de::DeTable;
 use super::contestant_bases::ContestantBases;
 use super::decode::Decoder;
 use super::other_protocols::remove_replaced_contestants;
+use super::search::versions::{list_earlier_versions, return_to_version};
 use super::sources::{EXTENDS, ScenarioFiles, SourceFile};
 use super::syntax::{SyntaxErrors, merge_tables};
 use super::variants::{add_earlier_version, add_variants, take_variant_tables};
-use super::versions::{list_earlier_versions, return_to_version};
 use super::warnings::Warnings;
 use super::{
     Diagnostic, Diagnostics, ProtocolSpec, Scenario, contestants, edition, overrides, presets,

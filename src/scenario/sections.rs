@@ -5,10 +5,10 @@ pub use super::expectations::{EXPECT, VERDICTS};
 pub use super::node_settings::NODE_SETTINGS;
 use super::pins::PIN_SECTIONS;
 use super::presets::NAMES;
+pub use super::search::SECTION as SWARM;
 use super::{NEWEST_EDITION, ProtocolSpec};
 use crate::base::SimDuration;
 use crate::base::keys::{KeyKind, ScenarioItem, Section, keys, settings};
-pub use crate::faults::swarm::SECTION as SWARM;
 use crate::{clocks, faults, network, storage, workload};
 
 #[doc(hidden)]
@@ -172,9 +172,9 @@ pub(crate) const VARIANT: Section = Section {
         /// Share of the seeds that run this variant, relative to the weights of the other variants.
         weight = 1, KeyKind::count(1..=MAX_VARIANT_WEIGHT, "shares");
         /// First `swarm.version` that has this variant. The seeds of earlier versions keep their runs.
-        since = 1, crate::faults::swarm::VERSION;
+        since = 1, super::search::VERSION_KIND;
         /// Last `swarm.version` that has this variant. By default, all later versions have it.
-        until = None, crate::faults::swarm::VERSION;
+        until = None, super::search::VERSION_KIND;
     },
 };
 

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use toml::de::DeValue;
 
 use super::decode::{DecodedTable, Decoder, Value};
-use super::private_part::DecodedSections;
-use super::{CheckSettings, Declarations, Liveness, NodeKind, ProtocolSpec, Scenario};
+use super::tables::Table;
+use super::{Declarations, Liveness, NodeKind, ProtocolSpec, Scenario};
 use crate::base::keys::{AdminArguments, AdminCommand, SettingValue, Settings};
 use crate::base::{SimDuration, intern};
 use crate::faults::KINDS;
@@ -182,19 +182,19 @@ impl Scenario {
         };
         calm.clear_faults();
 
-        let mut sections = DecodedSections::clone(&self.private().sections);
-        let tables = [&mut sections.network, &mut sections.disk];
-        for table in tables.into_iter().chain(&mut sections.links) {
+        let remove_faults = |table: &mut Settings| {
             for kind in KINDS.iter().filter(|kind| kind.probability.is_some()) {
                 table.remove_setting(kind.name);
             }
+        };
+        for table in [Table::Network, Table::Links, Table::Disk] {
+            calm.edit_table(table, &remove_faults)
+                .expect("no fault is required");
         }
-        calm.replace_sections(sections)
-            .expect("the clients stay valid");
+        calm.remove_tables(Table::Check)
+            .expect("no check is required");
 
-        let private = calm.private_mut();
-        private.declared = Declarations::default();
-        private.check = CheckSettings::from_settings(&Settings::default());
+        calm.private_mut().declared = Declarations::default();
         calm
     }
 
@@ -204,10 +204,19 @@ impl Scenario {
         alone.service_time = SimDuration::ZERO;
         alone.network.topology = None;
 
-        let mut sections = DecodedSections::default();
-        (sections.clients).insert_setting("count", SettingValue::Count(0));
+        for table in [
+            Table::Network,
+            Table::Links,
+            Table::Disk,
+            Table::Clock,
+            Table::Clients,
+        ] {
+            alone.remove_tables(table).expect("the defaults are valid");
+        }
         alone
-            .replace_sections(sections)
+            .edit_table(Table::Clients, &|table| {
+                table.insert_setting("count", SettingValue::Count(0))
+            })
             .expect("no clients are valid");
 
         let of_nodes = alone.node_settings.iter_mut().map(|own| &mut own.changes);

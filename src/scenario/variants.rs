@@ -13,14 +13,14 @@ use toml::de::{DeTable, DeValue};
 use super::assignments::KeepAssignments;
 use super::decode::describe_value;
 use super::diagnostics::quote_input;
-use super::draws::list_drawn_layouts;
 use super::reader::Decoded;
+use super::search::draws::list_drawn_layouts;
+use super::search::versions::{PLAIN_SEEDS, VERSION, read_key, read_version};
+use super::search::{Change, streams};
 use super::syntax::merge_tables;
 use super::table_lists::{reject_shared_keys, take_table_list};
-use super::versions::{PLAIN_SEEDS, VERSION, read_key, read_version};
 use super::{Diagnostic, NEWEST_EDITION, Scenario, sections};
-use crate::base::{Digest, Draw, Fork, NEWEST_SEARCH, RandomStream, RandomStreamId, Seed};
-use crate::faults::swarm::VARIANT_STREAM;
+use crate::base::{Digest, Draw, Fork, NEWEST_SEARCH, Seed};
 
 const KEY: &str = sections::VARIANT.name;
 
@@ -96,7 +96,7 @@ impl VariantSet {
     }
 
     fn choose(&self, seed: Seed, version: u64) -> (usize, usize) {
-        let mut draws = RandomStream::new(seed, RandomStreamId::Swarm(VARIANT_STREAM));
+        let mut draws = streams::open(seed, streams::VARIANT);
         let weigh = |variant: &Variant| variant.weight * u64::from(variant.version == version);
         let weights: Vec<u64> = self.all.iter().map(weigh).collect();
         let variant = choose_by_weight(&weights, &mut draws);
@@ -459,9 +459,9 @@ fn list_sizes<'a>(decoded: &Decoded, root: &DeTable<'a>) -> Vec<DeTable<'a>> {
         root
     };
 
-    match (&scenario.role_keys[..], swarm.settings.version) {
-        ([], _) => sizes.map(with_nodes).collect(),
-        (_, 1) => Vec::new(),
+    match &scenario.role_keys[..] {
+        [] => sizes.map(with_nodes).collect(),
+        _ if !swarm.version().has(Change::RoleSizes) => Vec::new(),
         _ => [
             list_sizes_of_roles(scenario, root),
             list_drawn_layouts(scenario, root),

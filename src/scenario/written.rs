@@ -1,7 +1,4 @@
 //! The scenario as text: its fingerprint, and its tables for files and reports.
-//!
-//! [`Scenario::tables`] is only a record, and no run depends on it. Other files write and read it
-//! through the functions here.
 
 use std::fmt::Write as _;
 use std::hash::Hasher;
@@ -38,6 +35,29 @@ const KEYS_OF_WARNINGS: [(&str, &str); 2] = [
     ("[clients]", "partial_read_back"),
 ];
 
+/// Writes a scenario as the text of a scenario file. The returned TOML omits keys that the scenario
+/// does not set.
+pub fn to_toml(scenario: &Scenario) -> String {
+    let mut text = String::new();
+    for table in scenario.list_written_tables() {
+        let SectionSettings { header, settings } = table;
+        let kept = table
+            .list_merged_settings()
+            .filter(|(key, _)| settings.is_set_by_scenario(key));
+        let lines: String = kept
+            .map(|(key, value)| format!("{key} = {value}\n"))
+            .collect();
+
+        if header.is_empty() {
+            text += &lines;
+        } else if header.starts_with("[[") || !lines.is_empty() {
+            let _ = write!(text, "\n{header}\n{lines}");
+        }
+    }
+
+    text
+}
+
 impl Scenario {
     /// Returns the tables in the order of a file, with the defaults.
     pub(crate) fn list_written_tables(&self) -> &[SectionSettings] {
@@ -56,32 +76,6 @@ impl Scenario {
         table
             .map(|table| table.settings.clone())
             .unwrap_or_default()
-    }
-
-    /// Changes the record of a section, if there is one.
-    pub(super) fn edit_written_table(&mut self, header: &str, edit: impl FnOnce(&mut Settings)) {
-        if let Some(table) = self.tables.iter_mut().find(|table| table.header == header) {
-            edit(&mut table.settings);
-        }
-    }
-
-    pub(super) fn forget_written_key(&mut self, header: &str, key: &str) {
-        self.edit_written_table(header, |table| table.remove_setting(key));
-    }
-
-    pub(super) fn add_written_table(&mut self, header: &str, settings: Settings) {
-        let header = header.to_owned();
-        self.tables.push(SectionSettings { header, settings });
-    }
-
-    /// `keep` can also change the settings of each table with this header.
-    pub(super) fn retain_written_tables(
-        &mut self,
-        header: &str,
-        mut keep: impl FnMut(&mut Settings) -> bool,
-    ) {
-        self.tables
-            .retain_mut(|table| table.header != header || keep(&mut table.settings));
     }
 
     /// Returns a hash of the settings. For a latency matrix, the hash includes the latencies, not

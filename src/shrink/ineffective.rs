@@ -29,7 +29,7 @@ impl IneffectiveFaults {
     pub(super) fn new(outcome: &Outcome) -> Self {
         let mut used = FeatureUse::default();
         used.add_run(&outcome.counters);
-        used.clocks |= outcome.injections.reads_clocks;
+        used.clocks |= outcome.private().reads_clocks;
 
         let mut inapplicable = Vec::new();
         let mut all = Vec::new();

@@ -269,7 +269,7 @@ pub(super) fn describe_operations(search: &Search<'_>, case: &Case) -> Draft {
     let mut invocations: Vec<&Event> = outcome.history.events.iter().collect();
     invocations.retain(|event| event.kind == Kind::Invoke);
 
-    for started in &outcome.injections.timing.operations {
+    for started in &outcome.private().timing.operations {
         let client = name_address(started.client.into());
         let is_of_client = |position: &usize| {
             let mut keys = draft.tables[*position].settings.iter();

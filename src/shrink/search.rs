@@ -106,7 +106,7 @@ impl Case {
             digest: outcome.digest,
             ended: outcome.ended,
             size,
-            events_of_extra_time: outcome.injections.events_of_extra_time,
+            events_of_extra_time: outcome.private().events_of_extra_time,
             has_syncs: outcome.counters.syncs > 0,
             random_faults: list_random_faults(draft, &outcome.counters),
             ineffective: IneffectiveFaults::new(outcome),
@@ -192,7 +192,7 @@ fn estimate_work(scenario: &Scenario, events: u64) -> u64 {
 }
 
 fn count_work(scenario: &Scenario, outcome: &Outcome) -> u64 {
-    estimate_work(scenario, outcome.counters.events) + outcome.injections.events_of_extra_time
+    estimate_work(scenario, outcome.counters.events) + outcome.private().events_of_extra_time
 }
 
 pub(super) struct Search<'a> {
@@ -271,7 +271,7 @@ impl<'a> Search<'a> {
             has_control: false,
             is_last_step: false,
             exceeds_disk_limit: false,
-            exceeds_max_down: outcome.injections.exceeded_max_down.is_some(),
+            exceeds_max_down: outcome.private().exceeded_max_down.is_some(),
             runs: 0,
             work: 0,
             next_seed: 0,
@@ -327,7 +327,7 @@ impl<'a> Search<'a> {
 
     /// With too many nodes down, even a correct protocol can fail.
     pub(super) fn has_same_reason(&self, outcome: &Outcome) -> bool {
-        if outcome.injections.exceeded_max_down.is_some() && !self.exceeds_max_down {
+        if outcome.private().exceeded_max_down.is_some() && !self.exceeds_max_down {
             return false;
         }
 
@@ -340,7 +340,7 @@ impl<'a> Search<'a> {
             ..scenario.clone()
         };
         self.run(&scenario, seed, u64::MAX)
-            .map(|outcome| outcome.injections.log)
+            .map(|mut outcome| std::mem::take(&mut outcome.private_mut().log))
             .unwrap_or_default()
     }
 

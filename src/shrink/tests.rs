@@ -41,7 +41,7 @@ fn assert_same_history(keys: &str, convert: impl Fn(&Draft, &InjectionLog) -> Dr
     let mut drafts = Vec::new();
     for seed in 0..4 {
         let (scenario, outcome) = run(&text, seed);
-        let draft = convert(&Draft::new(&scenario), &outcome.injections);
+        let draft = convert(&Draft::new(&scenario), outcome.private());
         assert!(
             has_explicit_faults(&draft) && draft.list_faults().count() > 0,
             "{}",
@@ -112,7 +112,7 @@ clients.calm_share = 1.0";
             let (_, random) = run(&draft.to_toml(), *seed);
             let is_valid = |draft: &Draft| try_read(&draft.to_toml()).is_some();
             let explicit = remove_rejected_faults(
-                make_faults_explicit(&draft, &random.injections, Position),
+                make_faults_explicit(&draft, random.private(), Position),
                 is_valid,
             );
             run(&explicit.to_toml(), *seed).1.operations == random.operations
@@ -163,7 +163,7 @@ fn log_reports_too_many_damaged_disks() {
             &format!("protocol = 'paxos'\nnodes = 3\nduration = '2s'\n{fault}"),
             0,
         );
-        assert_eq!(outcome.injections.exceeds_disk_limit, is_too_many);
+        assert_eq!(outcome.private().exceeds_disk_limit, is_too_many);
     }
 }
 

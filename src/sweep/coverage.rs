@@ -5,9 +5,9 @@ use std::fmt;
 use crate::base::ForkedSeed;
 use crate::check::Verdict;
 use crate::engine::Counters;
-use crate::faults::swarm::list_random_fault_kinds;
 use crate::faults::{is_clock_fault, is_disk_fault, list_schedulable_fault_kinds};
 use crate::report::RequiredEventResult;
+use crate::scenario::search::list_random_fault_kinds;
 use crate::scenario::{RequiredEvent, Scenario};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

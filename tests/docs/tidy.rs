@@ -39,6 +39,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("prelude", 10),
     ("main", 11),
     ("lib", 11),
+    ("carriers", 11),
     ("deprecated", 11),
 ];
 
@@ -188,7 +189,8 @@ fn files_import_only_from_lower_layers() {
     let mut wrong = Vec::new();
     for (path, text) in sources("src") {
         let here = folder_of(&path);
-        if here == "main" || here == "lib" {
+        // `faults/swarm.rs` only keeps the public paths of the search.
+        if here == "main" || here == "lib" || path.ends_with("faults/swarm.rs") {
             continue;
         }
 
@@ -376,13 +378,12 @@ fn simulator_does_no_io() {
     }
 }
 
-/// A run uses typed settings. The written tables only become text.
+/// A run uses typed settings. Outside `scenario/tables.rs`, the tables only become text.
 #[test]
 fn written_tables_are_read_only_for_text() {
-    const READERS: [&str; 5] = [
+    const READERS: [&str; 4] = [
         "scenario/written.rs",
         "scenario/warnings.rs",
-        "run/swarm.rs",
         "report/summary.rs",
         "shrink/draft.rs",
     ];
@@ -402,6 +403,30 @@ fn written_tables_are_read_only_for_text() {
         for (line, code) in code(&text) {
             let reads = READS.iter().any(|read| code.contains(read));
             assert!(!reads, "{}:{line}: use `Scenario::private`", path.display());
+        }
+    }
+}
+
+/// Each of these places would be a second one to change.
+#[test]
+fn one_file_knows_each_carrier_and_each_version() {
+    const OWNERS: [(&str, &str); 5] = [
+        ("outcome.injections", "carriers.rs"),
+        ("scenario.variants", "carriers.rs"),
+        ("\"fault:", "carriers.rs"),
+        ("settings.version <", "search/versions.rs"),
+        ("settings.version >", "search/versions.rs"),
+    ];
+
+    for (path, text) in sources("src") {
+        for (line, code) in code(&text) {
+            for (pattern, owner) in OWNERS {
+                assert!(
+                    !code.contains(pattern) || path.ends_with(owner),
+                    "{}:{line}: use a method of {owner}",
+                    path.display()
+                );
+            }
         }
     }
 }

@@ -4,7 +4,7 @@ use atropos::base::keys::{Key, KeyKind, Section, Target};
 use atropos::base::{Probability, Seed, SimDuration, SimTime};
 use atropos::faults::{Action, Fault, When};
 use atropos::registry;
-use atropos::run::{Outcome, unfold};
+use atropos::run::{Outcome, to_toml, unfold};
 use atropos::scenario::{self, ProtocolSpec, Scenario, Source};
 
 use crate::shipped;
@@ -99,18 +99,51 @@ fn assignments_outlast_variants_and_random_settings() {
 }
 
 #[test]
-fn no_run_depends_on_the_written_tables() {
+fn fields_of_a_seed_follow_from_its_tables() {
     let scenario = read(
-        "edition = 2\nprotocol = 'raft'\nnodes = 3\nduration = '3s'\nswarm.chance = 0.2\nraft.voters = 2\n\
+        "edition = 2\nprotocol = 'raft'\nnodes = 3\nduration = '3s'\nraft.voters = 2\n\
+         swarm = { chance = 0.2, bursts = 0.5 }\n\
          clock.jitter = '1ms'\nclients = { count = 2, probes = 0.5, calm_share = 0.5 }\n\
          faults = [{ kind = 'kill', target = 0, at = '500ms', for = '10ms' }]",
     );
-    let mut bare = scenario.clone();
+
+    for seed in (0..40).map(Seed) {
+        let drawn = unfold(&scenario, seed);
+        let written = read(&to_toml(&drawn));
+
+        assert_eq!(drawn.network, written.network, "{seed}");
+        assert_eq!(drawn.disk, written.disk, "{seed}");
+        assert_eq!(drawn.clock, written.clock, "{seed}");
+        assert_eq!(drawn.clients, written.clients, "{seed}");
+        assert_eq!(drawn.liveness, written.liveness, "{seed}");
+        assert_eq!(drawn.faults, written.faults, "{seed}");
+    }
+
+    // Once a seed has its fields, its run needs no table.
+    let mut bare = unfold(&scenario, Seed(1)).into_owned();
     bare.tables.clear();
 
     let (expected, found) = (run(&scenario), run(&bare));
     assert_eq!(found.digest, expected.digest);
     assert_eq!(found.checks, expected.checks);
+}
+
+#[test]
+fn bursts_shorten_an_assigned_end_of_faults() {
+    let mut scenario = read(
+        "protocol = 'raft'\nduration = '60s'\nswarm = { chance = 0.5, bursts = 0.5 }\nliveness.after = '1s'",
+    );
+    let assigned = SimTime::ZERO + SimDuration::from_secs(40);
+    scenario.liveness.healing.as_mut().unwrap().at = assigned;
+
+    let swarm = scenario.swarm.as_ref().unwrap();
+    for seed in (0..20).map(Seed) {
+        let end = unfold(&scenario, seed).liveness.healing.unwrap().at;
+
+        // A theme keeps at least a quarter of the time.
+        assert!(end >= SimTime::ZERO + SimDuration::from_secs(10), "{seed}");
+        assert_eq!(end < assigned, swarm.selects_bursts(seed), "{seed}");
+    }
 }
 
 #[test]

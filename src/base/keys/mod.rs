@@ -113,11 +113,6 @@ impl Key {
         Key::new("max_down", KeyKind::Quota, doc).with_default(default)
     }
 
-    /// A protocol can have an unrelated key with the same name, such as a plain count.
-    pub(crate) fn is_max_down(&self) -> bool {
-        self.name == "max_down" && self.kind == KeyKind::Quota
-    }
-
     /// The key with which protocols with elections let a scenario choose their first leader.
     pub(crate) const FIRST_LEADER: Key = Key::new(
         "first_leader",
@@ -126,11 +121,6 @@ impl Key {
          stands for its first node. The node leads unless a fault or a timeout interferes. By default, \
          the election decides.",
     );
-
-    /// True if both are the same declaration. Any protocol can have a key of the same name.
-    pub(crate) fn is(&self, other: &Key) -> bool {
-        self.name == other.name && self.kind == other.kind && self.doc == other.doc
-    }
 
     /// Returns the valid values of a key that takes only some values of its kind.
     pub(crate) fn describe_narrower_range(&self) -> Option<&'static str> {
@@ -186,53 +176,7 @@ impl Variation {
             excluded_faults: &[],
         }
     }
-
-    /// Lets some seeds of `swarm.version = 2` write about 250 new keys a second, on links of 50 to
-    /// 100 kB/s. Only these seeds have one of `values`, with which a replica must be able to catch
-    /// up. At the end of a protocol's list, the variation overrides the others.
-    pub const fn for_large_data(key: &'static str, values: &'static [VariedValue]) -> Self {
-        Variation {
-            requiring_faults: &[LARGE_DATA],
-            ..Variation::since_version_2(key, values)
-        }
-    }
-
-    /// Carries an attribute `#[draw]` to the reader, because neither [`Key`] nor the description
-    /// of a protocol can gain a field.
-    #[doc(hidden)]
-    pub const fn declare_draw(key: &'static str, clauses: &'static [&'static str; 1]) -> Self {
-        Variation {
-            unless: clauses,
-            excluded_faults: &[DECLARED_DRAW],
-            ..Variation::new(key, &[])
-        }
-    }
-
-    /// Returns the text of an attribute `#[draw]`.
-    pub(crate) fn clauses(&self) -> Option<&'static str> {
-        let is_declared = self.excluded_faults == [DECLARED_DRAW];
-        self.unless.first().copied().filter(|_| is_declared)
-    }
-
-    pub(crate) fn is_for_large_data(&self) -> bool {
-        self.requiring_faults == [LARGE_DATA]
-    }
-
-    /// Varies `key` only from `swarm.version = 2` on. At the end of a protocol's list, such a
-    /// variation changes no run of version 1.
-    pub const fn since_version_2(key: &'static str, values: &'static [VariedValue]) -> Self {
-        Variation {
-            excluded_faults: &[FIRST_SEARCH],
-            ..Variation::new(key, values)
-        }
-    }
 }
-
-/// The entry of [`Variation::excluded_faults`] for [`Variation::declare_draw`].
-const DECLARED_DRAW: &str = "declared-draw";
-
-/// The entry of [`Variation::excluded_faults`] for all seeds of version 1 of the search.
-pub(crate) const FIRST_SEARCH: &str = "version-1";
 
 /// The entry of [`Variation::unless`] for a value that makes a transfer take many round trips. From
 /// version 2 on, only seeds with the usual latencies, bandwidth and timeout have it.
@@ -241,9 +185,6 @@ pub(crate) const SLOW_TRANSFERS: &str = "slow-transfers";
 /// The entry of [`Variation::unless`] for a timeout that suits only a local network. From version 2
 /// on, a scenario with a higher latency never draws it.
 pub(crate) const SLOW_NETWORK: &str = "slow-network";
-
-/// The entry of [`Variation::requiring_faults`] for [`Variation::for_large_data`].
-const LARGE_DATA: &str = "large-data";
 
 /// The entry of [`Variation::unless`] for links that can reorder messages.
 pub const REORDERED_MESSAGES: &str = "overtaking";

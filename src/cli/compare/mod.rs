@@ -153,7 +153,7 @@ pub(super) fn run_comparison(args: &CompareArguments, session: &mut CommandConte
     document.complete = is_cut_short.then_some(false);
 
     let folder = args.options.out.join(&runs.comparison.scenario);
-    let answer = runs.state_result(&document.load);
+    let answer = runs.summarize_result(&document.load);
     let saved = files::save_comparison(&folder, &runs.comparison, &document, &answer);
     let changes = baseline.map(|baseline| BaselineDiff::compare_reports(&baseline, &document));
     let results = saved.as_ref().ok().map(|note| (&*folder, note.as_deref()));
@@ -207,12 +207,16 @@ impl ContestantRuns {
         self.comparison.contestants.len() as u64 * self.comparison.runs
     }
 
-    fn state_result(&self, load: &[LoadTestResult]) -> String {
-        self.mention_failed_loads(Standings::new(&self.comparison).state_result(load))
+    fn summarize_result(&self, load: &[LoadTestResult]) -> String {
+        self.mention_failed_loads(Standings::new(&self.comparison).summarize_result(load))
     }
 
     /// `worse` describes the regressions.
-    fn state_result_against_baseline(&self, changes: &BaselineDiff, worse: Option<&str>) -> String {
+    fn summarize_result_against_baseline(
+        &self,
+        changes: &BaselineDiff,
+        worse: Option<&str>,
+    ) -> String {
         let clause = if changes.compared == 0 {
             "no measure could be compared with the baseline".to_owned()
         } else {
@@ -493,8 +497,8 @@ fn write_comparison_report(
 
     let worse = changes.and_then(|changes| describe_regressions(changes, args.bound));
     let answer = match changes {
-        Some(changes) => runs.state_result_against_baseline(changes, worse.as_deref()),
-        None => runs.state_result(&document.load),
+        Some(changes) => runs.summarize_result_against_baseline(changes, worse.as_deref()),
+        None => runs.summarize_result(&document.load),
     };
 
     let is_quiet = session.quiet;

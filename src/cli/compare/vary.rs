@@ -225,7 +225,7 @@ impl SeriesOutput<'_> {
         let width = session.text_width();
         let text = session.choose_output_stream();
 
-        write_answer(&self.series.state_result(), width, text)?;
+        write_answer(&self.series.summarize_result(), width, text)?;
         if is_verbose {
             self.write_whole_table(text)?;
         } else {

@@ -18,7 +18,6 @@ use crate::cli::run_options::{SeedRange, parse_percentage};
 use crate::report::csv_writer::decode_row;
 use crate::report::figures::name_counter_column;
 use crate::scenario::Scenario;
-use crate::scenario::draws::FIRST_VERSION;
 use crate::sweep::{DigestSum, Record};
 
 const SUMMARY: &str = "sweep.json";
@@ -240,9 +239,11 @@ fn read_table(
 
 /// In another version of the search, the same number gives other faults and settings.
 fn check_version(earlier: Option<u64>, scenario: &Scenario) -> Result<(), String> {
-    // Before version 3, a summary did not have the version of plain seeds.
+    /// Older releases did not record the version of plain seeds, and had only versions below this.
+    const FIRST_RECORDED: u64 = 3;
+
     let own = scenario.version_of_search();
-    let may_be_equal = scenario.version_of_new_seeds().is_none() && own < Some(FIRST_VERSION);
+    let may_be_equal = scenario.version_of_new_seeds().is_none() && own < Some(FIRST_RECORDED);
     if earlier == own || (earlier.is_none() && may_be_equal) {
         return Ok(());
     }

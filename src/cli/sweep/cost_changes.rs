@@ -277,7 +277,7 @@ impl CostChanges {
         }
     }
 
-    pub(super) fn state_result(&self) -> String {
+    pub(super) fn summarize_result(&self) -> String {
         let seeds = pluralize(self.seeds, "seed", "seeds");
 
         match self.result {

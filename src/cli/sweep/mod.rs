@@ -421,7 +421,7 @@ fn print_reports(
     if has_short_report(session) {
         ordered.sort_by_key(|sweep| (!sweep.has_failures(), has_passed(sweep)));
 
-        let sentence = wrap_text(&state_result_of_scenarios(sweeps), session.text_width());
+        let sentence = wrap_text(&summarize_result_of_scenarios(sweeps), session.text_width());
         let sentence = style_text(HEADING, sentence);
         printed = writeln!(session.choose_output_stream(), "{sentence}");
     }
@@ -436,7 +436,7 @@ fn print_reports(
     printed
 }
 
-fn state_result_of_scenarios(sweeps: &[ScenarioSweep<'_>]) -> String {
+fn summarize_result_of_scenarios(sweeps: &[ScenarioSweep<'_>]) -> String {
     let count = sweeps.len();
     let failed = sweeps.iter().filter(|sweep| sweep.has_failures());
     let names: Vec<&str> = failed.map(ScenarioSweep::name).collect();

@@ -856,7 +856,7 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         // A violation matters most, but "no violation" must not hide a hang or a regression.
-        let costs = self.judge_costs().map(|changes| changes.state_result());
+        let costs = self.judge_costs().map(|changes| changes.summarize_result());
         let mut notes = [self.describe_hangs(), costs];
         let first = if self.has_failures() {
             None
@@ -864,7 +864,7 @@ impl<'a> ScenarioSweep<'a> {
             notes.iter_mut().find_map(Option::take)
         };
 
-        sentence += &surround_verdict(first.as_deref(), &self.state_result(), &notes);
+        sentence += &surround_verdict(first.as_deref(), &self.summarize_result(), &notes);
         writeln!(
             text,
             "{}\n",
@@ -1030,10 +1030,10 @@ impl<'a> ScenarioSweep<'a> {
     fn format_summary_line(&self) -> String {
         let outages = self.statistics.figures().summarize_partial_outages();
         let outages = outages.filter(|_| self.statistics.invalid == 0);
-        surround_verdict(None, &self.state_result(), &[outages])
+        surround_verdict(None, &self.summarize_result(), &[outages])
     }
 
-    fn state_result(&self) -> String {
+    fn summarize_result(&self) -> String {
         let first = self.seeds.first_failure.as_ref();
         let unmet = self.describe_unmet_expectations();
         let expected = self
@@ -1356,7 +1356,7 @@ impl<'a> ScenarioSweep<'a> {
         }
         if let Some(changes) = self.judge_costs() {
             code = code.choose_worse_exit_code(changes.exit_code());
-            text += &format!("; {}", changes.state_result());
+            text += &format!("; {}", changes.summarize_result());
         }
         if let Some(stop) = stop {
             text += &format!("; {stop}");

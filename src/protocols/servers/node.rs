@@ -12,9 +12,9 @@ use super::commands::Command;
 use super::deployment::{Conduct, Deployment, Machine, Phase, refuse_after};
 use super::tasks::Tasks;
 use super::templates::{HostPlan, ProcessPlan};
+use crate::base::choose_item;
 use crate::base::keys::Moment;
 use crate::base::{Address, ClientId, Damaged, Draw, NodeId, SimDuration, SimTime};
-use crate::faults::choose_item;
 use crate::guest::moments::{
     ANSWERS, ANSWERS_UNSYNCED, CREATES, FORKS, LEADS, RECOVERS, RENAMES, SYNCED, SYNCS,
     SYNCS_RARE_FILE,

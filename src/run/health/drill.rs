@@ -23,7 +23,7 @@ pub(crate) const IGNORED_COMMAND: &str = "ignored-command";
 const MAX_FAILED_WRITES: u32 = 3;
 
 /// New leaders or a flood of messages are a violation if this many windows in a row have them.
-const MAX_RESTLESS_WINDOWS: u32 = 5;
+const MAX_UNSTABLE_WINDOWS: u32 = 5;
 
 /// Retries to the isolated node rightly raise the rate of messages, but not by this factor.
 const MAX_MESSAGE_RATIO: u64 = 10;
@@ -166,7 +166,7 @@ fn await_rest(
             return Ok(Health::Healthy);
         };
 
-        if windows == MAX_RESTLESS_WINDOWS {
+        if windows == MAX_UNSTABLE_WINDOWS {
             return Ok(report_isolation(phase, node, kind, &symptom));
         }
     }

@@ -2,12 +2,12 @@
 
 use super::{MistakeKind, ProtocolMistake, explain_how_to_declare, quote_names, suggest_name_or};
 use crate::base::keys::{
-    FIRST_SEARCH, Key, KeyKind, REORDERED_MESSAGES, SLOW_NETWORK, SLOW_ROUND_TRIPS, SLOW_TRANSFERS,
-    ScenarioItem, SettingValue, Variation, VariedValue, format_exact_duration,
+    Key, KeyKind, REORDERED_MESSAGES, SLOW_NETWORK, SLOW_ROUND_TRIPS, SLOW_TRANSFERS, ScenarioItem,
+    SettingValue, Variation, VariedValue, format_exact_duration,
 };
 use crate::faults::KINDS as FAULT_KINDS;
 use crate::run::{CHECKS, Protocol};
-use crate::scenario::draws::{DrawProblem, read_declared_draw};
+use crate::scenario::search::draws::{DrawProblem, read_declared_draw};
 use crate::scenario::{decode_default_value, has_invalid_default, list_valid_names};
 
 pub(crate) fn find_declared_mistakes(protocol: &Protocol) -> Vec<ProtocolMistake> {
@@ -188,14 +188,10 @@ impl DeclarationChecker<'_> {
             ]
             .contains(name)
         });
-        let mut excluded = variation.excluded_faults.to_vec();
-        excluded.retain(|name| *name != FIRST_SEARCH);
 
         self.check_fault_names(&place, &unless);
-        if !variation.is_for_large_data() {
-            self.check_fault_names(&place, variation.requiring_faults);
-        }
-        self.check_fault_names(&place, &excluded);
+        self.check_fault_names(&place, variation.list_requiring_faults());
+        self.check_fault_names(&place, &variation.list_excluded_faults());
     }
 
     fn check_varied_value(&mut self, key: &str, value: &VariedValue) {

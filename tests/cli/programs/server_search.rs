@@ -3,9 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use atropos::base::Latency;
+use atropos::faults::Action;
 use atropos::prelude::*;
 use atropos::run::{create_scenario_for_seed, to_toml};
-use atropos::scenario::{Opened, Reader, Source};
+use atropos::scenario::{Opened, Reader, Scenario, Source};
 
 use super::parse_results;
 use super::servers::{STORE, create_ready_store, describe_fault, find_times, write_scenario};
@@ -24,6 +26,10 @@ const UNPROMISED: [&str; 8] = [
 
 /// Returns the text of 300 seeds.
 fn draw_seeds(servers: &str) -> Vec<String> {
+    draw_scenarios(servers).iter().map(to_toml).collect()
+}
+
+fn draw_scenarios(servers: &str) -> Vec<Scenario> {
     let text = format!(
         "edition = 2\nprotocol = 'servers'\npreset = 'deep'\nnodes = 3\n\
          [servers]\nprocesses = ['server']\nclient = 'client'\n{servers}"
@@ -40,7 +46,7 @@ fn draw_seeds(servers: &str) -> Vec<String> {
 
     let specs = Registry::builtin().specs();
     let scenario = Reader::new(&specs).opener(&open).read(source).unwrap();
-    let draw = |seed| to_toml(&create_scenario_for_seed(&scenario, Seed(seed)));
+    let draw = |seed| create_scenario_for_seed(&scenario, Seed(seed));
     (0..300).map(draw).collect()
 }
 
@@ -116,10 +122,56 @@ fn last_power_cut_respects_max_down() {
 }
 
 #[test]
-fn episodes_have_only_the_kinds_of_the_scenario() {
+fn themes_have_only_the_kinds_of_the_scenario() {
     let all = draw_seeds("commands.compact = 'true'\n[swarm]\nkinds = ['crash']").concat();
     let kinds = BTreeSet::from_iter(all.lines().filter(|line| line.starts_with("kind = ")));
     assert_eq!(kinds, ["kind = \"crash\"", "kind = \"restart\""].into());
+}
+
+#[test]
+fn faults_of_servers_have_a_slow_pace() {
+    let seeds = draw_scenarios("");
+    let mut recurring = BTreeSet::new();
+
+    for fault in seeds.iter().flat_map(|seed| &seed.faults) {
+        let kind = fault.action.kind();
+        if let Some(Latency::Exponential { mean, .. }) = fault.when.every {
+            let starts_a_process = ["crash", "kill", "shutdown", "admin"].contains(&kind);
+            let min_ms = if starts_a_process { 1_500 } else { 300 };
+
+            assert!(mean >= SimDuration::from_ms(min_ms), "{fault:?}");
+            recurring.insert(kind);
+        }
+
+        if let Action::CrashLoop { times, up, .. } = fault.action {
+            assert!(times <= 3 && up > SimDuration::from_ms(100), "{fault:?}");
+        }
+    }
+    assert!(recurring.is_superset(&["crash", "crash_loop", "partition", "admin"].into()));
+
+    // Only failing maintenance meets each occurrence of its moment, and it starts no process.
+    for seed in &seeds {
+        for trigger in &seed.triggers {
+            let when = &trigger.condition;
+            let kind = seed.faults[trigger.fault as usize].action.kind();
+            let is_limited = when.nth.is_some() || when.moment == "previous-fault";
+
+            assert!(is_limited || kind == "stall_disk", "{kind}: {when:?}");
+        }
+        assert!(!to_toml(seed).contains("\"peer\""));
+    }
+}
+
+#[test]
+fn themes_of_files_use_the_permitted_moments() {
+    let seeds = draw_scenarios("moments = ['recovers']");
+    let triggers = seeds.iter().flat_map(|seed| &seed.triggers);
+    let moments = Vec::from_iter(triggers.map(|trigger| trigger.condition.moment.as_str()));
+
+    assert!(moments.iter().filter(|name| **name == "recovers").count() > 100);
+    for name in ["syncs", "answers", "renames", "syncs-rare-file"] {
+        assert!(!moments.contains(&name), "{name}");
+    }
 }
 
 #[test]

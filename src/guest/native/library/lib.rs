@@ -22,7 +22,7 @@
 //! * `traps`, `vdso` and `hooks` are the entries from the program. A trap works on one of the `stacks`,
 //!   and returns to its `context`, or to a handler of `delivery`.
 //! * `arguments`, `pointer`, `structures` and `layouts` make typed values of the program's registers.
-//!   Only they can turn a number into a pointer, so the handlers are safe code.
+//!   The handlers get their pointers from them, and so are safe code.
 //! * `kernel` has the library's own system calls, and `heap` its memory.
 //!
 //! The library calls no function of the C library that has state, because the program may be inside it.

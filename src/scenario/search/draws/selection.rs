@@ -5,11 +5,13 @@
 
 use super::{Draws, KeyDraw, Table};
 use crate::base::keys::{SLOW_NETWORK, SLOW_ROUND_TRIPS, SettingValue, Settings};
-use crate::base::{Draw, Probability, RandomStream};
+use crate::base::{Draw, Probability, RandomStream, choose_item};
 use crate::check::ConsistencyPromise;
-use crate::faults::swarm::{Swarm, scale_durations};
-use crate::faults::{KINDS, choose_item, is_clock_fault};
+use crate::faults::{KINDS, is_clock_fault};
 use crate::scenario::effects::EffectScope;
+use crate::scenario::search::conditions::MAX_USUAL_LATENCY;
+use crate::scenario::search::swarm::Swarm;
+use crate::scenario::search::variations::scale_durations;
 use crate::scenario::transactions::find_conflict_in_section;
 use crate::scenario::{CheckSettings, Drill, Scenario, ValidationContext};
 use crate::workload::WorkloadConfig;
@@ -22,7 +24,7 @@ const DENSITIES: [f64; 4] = [0.5, 1.0, 1.0, 1.7];
 /// therefore be valid at these percentages too.
 const MARGINS: [u64; 2] = [80, 125];
 
-pub(super) struct Selection<'a> {
+pub(in crate::scenario::search) struct Selection<'a> {
     scenario: &'a Scenario,
     swarm: &'a Swarm,
     draws: &'a Draws,
@@ -31,16 +33,16 @@ pub(super) struct Selection<'a> {
     accepted: Vec<&'a KeyDraw>,
     /// The faults and conditions that the file itself has, so that no draw can exclude them.
     unavoidable: Vec<&'static str>,
-    pub(super) allows_extremes: bool,
+    pub(in crate::scenario::search) allows_extremes: bool,
 }
 
 impl Scenario {
     /// Returns false if no seed of the scenario can have `draw`.
     pub(super) fn allows_draw(&self, swarm: &Swarm, draw: &KeyDraw) -> bool {
         let is_varied = match draw.table {
-            Table::Protocol => swarm.settings.varies_protocol,
             Table::Clients => swarm.settings.varies_clients,
             Table::Check => self.private().check.checks_health,
+            _ => swarm.settings.varies_protocol,
         };
 
         is_varied
@@ -56,17 +58,18 @@ impl Scenario {
         self.promises == [ConsistencyPromise::Convergence]
     }
 
-    fn settings_of(&self, table: Table) -> &Settings {
-        match table {
-            Table::Protocol => &self.protocol_settings,
-            Table::Clients => &self.private().sections.clients,
-            Table::Check => &self.private().sections.check,
-        }
+    fn has_fast_round_trips(&self) -> bool {
+        let slowest = self.network.tail_latency() + self.disk.sync.percentile_99_9();
+        slowest + self.service_time <= MAX_USUAL_LATENCY && self.network.links.bandwidth.is_none()
     }
 }
 
 impl<'a> Selection<'a> {
-    pub(super) fn new(scenario: &'a Scenario, swarm: &'a Swarm, draws: &'a Draws) -> Self {
+    pub(in crate::scenario::search) fn new(
+        scenario: &'a Scenario,
+        swarm: &'a Swarm,
+        draws: &'a Draws,
+    ) -> Self {
         let scheduled = scenario.list_faults();
         let mut unavoidable: Vec<&str> = scheduled.iter().map(|one| one.action.kind()).collect();
 
@@ -81,7 +84,7 @@ impl<'a> Selection<'a> {
             swarm,
             draws,
             tables: [Table::Protocol, Table::Clients, Table::Check]
-                .map(|table| scenario.settings_of(table).clone()),
+                .map(|table| scenario.table(table).clone()),
             accepted: Vec::new(),
             unavoidable,
             allows_extremes: false,
@@ -89,7 +92,10 @@ impl<'a> Selection<'a> {
     }
 
     /// Turns on one feature that favours certain faults, unless the file already has it.
-    pub(super) fn choose_focus(&mut self, random: &mut RandomStream) -> Option<&'a KeyDraw> {
+    pub(in crate::scenario::search) fn choose_focus(
+        &mut self,
+        random: &mut RandomStream,
+    ) -> Option<&'a KeyDraw> {
         let all = self.draws.of_seeds.iter();
         let mut candidates: Vec<_> = all.filter(|draw| !draw.favours.is_empty()).collect();
 
@@ -102,7 +108,7 @@ impl<'a> Selection<'a> {
         None
     }
 
-    pub(super) fn draw_settings(&mut self, random: &mut RandomStream) {
+    pub(in crate::scenario::search) fn draw_settings(&mut self, random: &mut RandomStream) {
         let density = choose_item(random, &DENSITIES).unwrap_or(1.0);
 
         for draw in &self.draws.of_seeds {
@@ -115,7 +121,7 @@ impl<'a> Selection<'a> {
     }
 
     /// Lists the faults and conditions that the settings do not tolerate.
-    pub(super) fn list_excluded(&self) -> Vec<&'static str> {
+    pub(in crate::scenario::search) fn list_excluded(&self) -> Vec<&'static str> {
         let mut excluded = Vec::new();
         for draw in &self.accepted {
             excluded.extend(&draw.unless);
@@ -124,7 +130,7 @@ impl<'a> Selection<'a> {
         // A file that lists its faults gets them, even if its own settings do not tolerate them.
         let may_drop_faults = self.swarm.settings.kinds.is_none();
         for draw in self.draws.of_seeds.iter().chain(&self.draws.of_layouts) {
-            let written = self.scenario.settings_of(draw.table);
+            let written = self.scenario.table(draw.table);
             if !written.is_set_by_scenario(draw.key) || !draw.are_needs_met(self.table_of(draw)) {
                 continue;
             }
@@ -140,7 +146,11 @@ impl<'a> Selection<'a> {
     }
 
     /// Adds the values without which a correct cluster does not tolerate one of `faults`.
-    pub(super) fn meet_requirements(&mut self, faults: &[&str], random: &mut RandomStream) {
+    pub(in crate::scenario::search) fn meet_requirements(
+        &mut self,
+        faults: &[&str],
+        random: &mut RandomStream,
+    ) {
         let all = self.draws.of_seeds.iter();
         let is_present = |kind: &&str| faults.contains(kind) || self.unavoidable.contains(kind);
         let required: Vec<_> = all
@@ -152,10 +162,7 @@ impl<'a> Selection<'a> {
             let is_met = |other: &&KeyDraw| other.key == draw.key && other.holds_in(settings);
             if required.iter().any(is_met)
                 || !draw.are_needs_met(settings)
-                || self
-                    .scenario
-                    .settings_of(draw.table)
-                    .is_set_by_scenario(draw.key)
+                || self.scenario.table(draw.table).is_set_by_scenario(draw.key)
             {
                 continue;
             }
@@ -166,7 +173,7 @@ impl<'a> Selection<'a> {
     }
 
     /// A report then names only the settings that matter, and its scenario has no warning.
-    pub(super) fn drop_keys_without_effect(&mut self) {
+    pub(in crate::scenario::search) fn drop_keys_without_effect(&mut self) {
         let context = ValidationContext {
             nodes: Some(self.scenario.nodes),
             effects: Some(EffectScope {
@@ -188,7 +195,7 @@ impl<'a> Selection<'a> {
     }
 
     /// A drill can only repeat a command that the run has.
-    pub(super) fn drop_drill_without_command(&mut self, faults: &[&str]) {
+    pub(in crate::scenario::search) fn drop_drill_without_command(&mut self, faults: &[&str]) {
         let check = CheckSettings::from_settings(&self.tables[Table::Check as usize]);
         let has_command = faults.contains(&"admin") || self.unavoidable.contains(&"admin");
 
@@ -198,9 +205,9 @@ impl<'a> Selection<'a> {
     }
 
     /// Returns the keys of `table` that the seed has set.
-    pub(super) fn list_drawn(&self, table: Table) -> Settings {
+    pub(in crate::scenario::search) fn list_drawn(&self, table: Table) -> Settings {
         let all = &self.tables[table as usize];
-        let written = self.scenario.settings_of(table);
+        let written = self.scenario.table(table);
 
         let mut drawn = Settings::default();
         for (key, value) in all.iter_written() {
@@ -216,12 +223,12 @@ impl<'a> Selection<'a> {
     }
 
     fn is_written(&self, draw: &KeyDraw) -> bool {
-        let written = self.scenario.settings_of(draw.table);
+        let written = self.scenario.table(draw.table);
         written.is_set_by_scenario(draw.key) && draw.holds_in(written)
     }
 
     fn reset_key(&mut self, table: Table, key: &'static str) {
-        let written = self.scenario.settings_of(table);
+        let written = self.scenario.table(table);
         let settings = &mut self.tables[table as usize];
 
         match written.get(key) {
@@ -246,7 +253,7 @@ impl<'a> Selection<'a> {
             return false;
         };
 
-        let written = self.scenario.settings_of(draw.table);
+        let written = self.scenario.table(draw.table);
         let mut changes = Settings::default();
         for (key, value) in draw.create_settings(&value).iter() {
             if !current.is_set_by_scenario(key) {
@@ -291,7 +298,7 @@ impl<'a> Selection<'a> {
             && match draw.table {
                 Table::Protocol => self.is_valid(draw, &changed) && self.allows_levels_of(&changed),
                 Table::Clients => WorkloadConfig::from_settings(&changed).is_ok(),
-                Table::Check => true,
+                _ => true,
             };
         is_valid.then_some(changed)
     }

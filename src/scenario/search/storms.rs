@@ -4,10 +4,10 @@
 //! many critical moments, and a burst at such a moment is more likely to reveal a bug.
 
 use super::bursts::{set_hold, set_restart};
-use super::clocks::add_slow_leader_clocks;
-use super::holds::NodeChange;
-use super::swarm::SettingsSampler;
+use super::generators::add_slow_leader_clocks;
+use super::sampler::Sampler;
 use crate::base::keys::{SettingValue, Target};
+use crate::faults::NodeChange;
 
 /// Each active fault of links slows down the simulation of all messages.
 const MAX_STALLED_LINKS: u32 = 10;
@@ -48,7 +48,7 @@ impl Storm {
     }
 }
 
-pub(super) fn add_storm(draw: &mut SettingsSampler<'_>, storm: Storm) {
+pub(super) fn add_storm(draw: &mut Sampler<'_>, storm: Storm) {
     draw.kind = storm.kind();
     match storm {
         Storm::StalledLinks => add_stalled_links(draw),
@@ -67,20 +67,20 @@ pub(super) fn add_storm(draw: &mut SettingsSampler<'_>, storm: Storm) {
     }
 }
 
-fn add_isolated_leaders(draw: &mut SettingsSampler<'_>) {
+fn add_isolated_leaders(draw: &mut Sampler<'_>) {
     add_frequent_fault(draw, 300.0, 800.0);
     draw.set_target("isolate", Target::Leader)
         .set_random_fault_duration(200.0, 600.0);
 }
 
-fn add_isolated_nodes(draw: &mut SettingsSampler<'_>) {
+fn add_isolated_nodes(draw: &mut Sampler<'_>) {
     add_frequent_fault(draw, 200.0, 1_000.0);
     draw.set_target("isolate", Target::Random)
         .set_random_fault_duration(300.0, 1_500.0);
 }
 
 /// Most messages are heartbeats and their responses. A fault for each kind reaches the rare ones.
-fn add_late_kinds(draw: &mut SettingsSampler<'_>) {
+fn add_late_kinds(draw: &mut Sampler<'_>) {
     let all = draw.swarm.message_kinds;
     for _ in 0..all.len().div_ceil(3).max(1) {
         add_frequent_fault(draw, 200.0, 1_000.0);
@@ -95,7 +95,7 @@ fn add_late_kinds(draw: &mut SettingsSampler<'_>) {
 }
 
 /// A message that its sender never repeats shows only if just this message is lost.
-fn add_lost_kinds(draw: &mut SettingsSampler<'_>) {
+fn add_lost_kinds(draw: &mut Sampler<'_>) {
     let all = draw.swarm.message_kinds;
 
     for _ in 0..all.len().div_ceil(3).max(1) {
@@ -110,17 +110,17 @@ fn add_lost_kinds(draw: &mut SettingsSampler<'_>) {
 }
 
 /// No node is left that could repair what the others have not stored.
-fn add_power_losses(draw: &mut SettingsSampler<'_>) {
+fn add_power_losses(draw: &mut Sampler<'_>) {
     add_frequent_fault(draw, 500.0, 2_000.0);
     set_restart(draw, Target::All, 100.0);
 }
 
-fn add_crashed_leaders(draw: &mut SettingsSampler<'_>) {
+fn add_crashed_leaders(draw: &mut Sampler<'_>) {
     add_frequent_fault(draw, 100.0, 800.0);
     set_restart(draw, Target::Leader, 500.0);
 }
 
-fn add_held_copies(draw: &mut SettingsSampler<'_>) {
+fn add_held_copies(draw: &mut Sampler<'_>) {
     add_frequent_fault(draw, 60.0, 200.0);
     let change = draw.choose(&[NodeChange::Role, NodeChange::Role, NodeChange::Restart]);
     set_hold(draw, Target::Random, change);
@@ -130,7 +130,7 @@ fn add_held_copies(draw: &mut SettingsSampler<'_>) {
 /// arrive in almost any order.
 ///
 /// A repeated `clog` fault ends its previous occurrence, so each stalled link needs its own fault.
-fn add_stalled_links(draw: &mut SettingsSampler<'_>) {
+fn add_stalled_links(draw: &mut Sampler<'_>) {
     let links = draw.swarm.nodes * (draw.swarm.nodes - 1);
     let interval = draw.sample_log_uniform(120.0, 400.0);
     let duration = interval * draw.sample_log_uniform(0.6, 2.0);
@@ -143,30 +143,27 @@ fn add_stalled_links(draw: &mut SettingsSampler<'_>) {
     }
 }
 
-fn add_blocked_links(draw: &mut SettingsSampler<'_>) {
+fn add_blocked_links(draw: &mut Sampler<'_>) {
     let one_end = draw.choose(&[Target::Random, Target::Leader, Target::Leader]);
     add_frequent_fault(draw, 200.0, 600.0);
-    draw.set_toml_key(
-        "between",
-        SettingValue::TargetPair([one_end, Target::Random]),
-    )
-    .set_random_fault_duration(200.0, 600.0);
+    draw.set_link(one_end, Target::Random)
+        .set_random_fault_duration(200.0, 600.0);
 }
 
-fn add_restarts(draw: &mut SettingsSampler<'_>) {
+fn add_restarts(draw: &mut Sampler<'_>) {
     add_frequent_fault(draw, 50.0, 250.0);
     let target = draw.choose(&[Target::Random, Target::Follower, Target::Follower]);
     set_restart(draw, target, 100.0);
 }
 
-fn add_stalled_disks(draw: &mut SettingsSampler<'_>) {
+fn add_stalled_disks(draw: &mut Sampler<'_>) {
     add_frequent_fault(draw, 100.0, 600.0);
     let target = draw.choose(&[Target::Random, Target::Leader]);
     draw.set_target("target", target)
         .set_random_fault_duration(20.0, 300.0);
 }
 
-fn add_commands(draw: &mut SettingsSampler<'_>) {
+fn add_commands(draw: &mut Sampler<'_>) {
     let commands = draw.swarm.list_random_commands();
     let certain = draw.choose(&commands).name;
 
@@ -185,8 +182,7 @@ fn add_commands(draw: &mut SettingsSampler<'_>) {
 }
 
 /// The mean interval is between `low` and `high` milliseconds.
-fn add_frequent_fault(draw: &mut SettingsSampler<'_>, low: f64, high: f64) {
+fn add_frequent_fault(draw: &mut Sampler<'_>, low: f64, high: f64) {
     let interval = draw.sample_duration(low, high);
-    draw.add_fault_table(draw.kind)
-        .set_exponential_latency("every", interval);
+    draw.add_fault_table(draw.kind).set_interval(interval);
 }

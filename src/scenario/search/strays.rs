@@ -1,10 +1,10 @@
 //! Draws stray faults: any kind of fault, as a storm or at any moment.
 //!
 //! Themes combine a few kinds of fault that are known to work well. A stray fault comes from the
-//! generator in the declaration of its kind, so a new kind meets each moment and each feature
-//! without an entry in any list.
+//! generator of its kind, so a new kind meets each moment and each feature without a theme.
 
-use super::swarm::{SettingsSampler, create_exponential};
+use super::generators::GENERATORS;
+use super::sampler::{Sampler, create_exponential};
 use crate::base::keys::{Moment, MomentCondition, SettingValue, Settings, Target};
 use crate::base::{Latency, Probability};
 
@@ -15,7 +15,7 @@ const EXITS: [&str; 2] = ["kill", "shutdown"];
 const TARGET_KEYS: [&str; 3] = ["target", "isolate", "from"];
 
 /// The seed has themes of the `favoured` kinds.
-pub(super) fn add_stray_faults(draw: &mut SettingsSampler<'_>, favoured: &[&'static str]) {
+pub(super) fn add_stray_faults(draw: &mut Sampler<'_>, favoured: &[&'static str]) {
     if draw.random_below(10) == 0 {
         replace_crashes(draw);
     }
@@ -30,25 +30,32 @@ pub(super) fn add_stray_faults(draw: &mut SettingsSampler<'_>, favoured: &[&'sta
 
         let first = draw.count_fault_tables();
         let kind = draw.choose(&kinds);
-        draw.run_generator_of(kind);
+        run_generator_of(draw, kind);
 
-        let mut tables = draw.take_fault_tables(first);
-        for (_, table) in tables
-            .iter_mut()
-            .filter(|(_, table)| table.has_key("every"))
-        {
-            if draw.random_below(3) == 0 {
-                let interval = create_exponential(draw.sample_duration(200.0, 1_500.0));
-                table.insert_setting("every", SettingValue::Latency(interval));
+        for (kind, table) in draw.take_fault_tables(first) {
+            if !table.has_key("every") {
+                draw.add_fault_tables(vec![(kind, table)]);
+            } else if draw.random_below(3) == 0 {
+                let interval = draw.sample_duration(200.0, 1_500.0);
+                draw.add_fault_tables(vec![(kind, table)])
+                    .set_interval(interval);
             } else {
-                aim_at_moment(draw, table);
+                add_at_moment(draw, kind, table);
             }
         }
-        draw.add_fault_tables(tables);
     }
 }
 
-fn replace_crashes(draw: &mut SettingsSampler<'_>) {
+/// The swarm must be able to select `kind`.
+pub(super) fn run_generator_of(draw: &mut Sampler<'_>, kind: &'static str) {
+    let mut generators = GENERATORS.to_vec();
+    generators.retain(|one| one.kind == kind && one.is_usable(draw.swarm));
+
+    let generator = draw.choose(&generators);
+    draw.run_generator(&generator, draw.swarm.settings.strength);
+}
+
+fn replace_crashes(draw: &mut Sampler<'_>) {
     let exit = draw.choose(&EXITS);
     if !draw.swarm.may_select_fault_kind(exit) {
         return;
@@ -61,7 +68,7 @@ fn replace_crashes(draw: &mut SettingsSampler<'_>) {
     draw.add_fault_tables(tables);
 }
 
-fn aim_at_moment(draw: &mut SettingsSampler<'_>, table: &mut Settings) {
+fn add_at_moment(draw: &mut Sampler<'_>, kind: &'static str, mut table: Settings) {
     let common = [Moment::NODE_STARTED.name, Moment::ROLE_CHANGED.name];
     let moments = [&draw.swarm.moments[..], &common].concat();
     let mut when = MomentCondition::new(draw.choose(&moments));
@@ -79,7 +86,6 @@ fn aim_at_moment(draw: &mut SettingsSampler<'_>, table: &mut Settings) {
 
     table.remove_setting("every");
     table.remove_setting("at");
-    table.insert_setting("when", SettingValue::Moment(when));
 
     let is_single = |key: &&str| {
         use Target::{Leader, Next, Random};
@@ -90,6 +96,11 @@ fn aim_at_moment(draw: &mut SettingsSampler<'_>, table: &mut Settings) {
     };
     if let Some(key) = TARGET_KEYS.into_iter().find(is_single) {
         let node = draw.choose(&[Target::Itself, Target::Itself, Target::Peer, Target::Random]);
-        table.insert_setting(key, SettingValue::Target(node));
+        table.insert_setting(key, SettingValue::Target(draw.pace.replace_unknown(node)));
+    }
+
+    for when in draw.choose_occurrences(when) {
+        draw.add_fault_tables(vec![(kind, table.clone())])
+            .set_toml_key("when", SettingValue::Moment(when));
     }
 }

@@ -4,12 +4,11 @@
 //! later fault of a burst waits for the moment `previous-fault`, so a burst occurs whole or not at
 //! all. A seed has only one kind of burst, and repeats it often.
 
-use super::holds::{NodeChange, Release};
 use super::moments::set_random_fault_parameters;
-use super::swarm::{SettingsSampler, create_exponential};
-use super::themes::choose_item;
+use super::sampler::{Sampler, create_exponential};
 use crate::base::keys::{Moment, MomentCondition, SettingValue, Target};
-use crate::base::{Draw, Latency, Probability, SimDuration};
+use crate::base::{Draw, Latency, Probability, SimDuration, choose_item};
+use crate::faults::{NodeChange, Release};
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Pattern {
@@ -102,7 +101,7 @@ impl Pattern {
 }
 
 /// Adds the same burst at several moments. The burst consists of `kinds`.
-pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds: &[&'static str]) {
+pub(super) fn add_bursts(draw: &mut Sampler<'_>, pattern: Pattern, kinds: &[&'static str]) {
     if !pattern.is_possible(|kind| kinds.contains(&kind)) {
         return;
     }
@@ -162,13 +161,20 @@ pub(super) fn add_bursts(draw: &mut SettingsSampler<'_>, pattern: Pattern, kinds
 
 /// The first moment of a protocol is usually the election of a leader. A leader that is cut off alone
 /// keeps its change to itself. A leader in half of the cluster can commit with the new members.
-fn add_changes_of_new_leaders(draw: &mut SettingsSampler<'_>) {
+fn add_changes_of_new_leaders(draw: &mut Sampler<'_>) {
     let first = draw.swarm.moments.first();
     let moment = first.copied().unwrap_or(Moment::ROLE_CHANGED.name);
+
+    for start in draw.choose_occurrences(MomentCondition::new(moment)) {
+        add_change_of_new_leader(draw, &start);
+    }
+}
+
+fn add_change_of_new_leader(draw: &mut Sampler<'_>, start: &MomentCondition) {
     let with_chance = |chance| {
         SettingValue::Moment(MomentCondition {
             chance: Probability::new(chance).expect("the chance is a probability"),
-            ..MomentCondition::new(moment)
+            ..start.clone()
         })
     };
 
@@ -195,14 +201,20 @@ fn add_changes_of_new_leaders(draw: &mut SettingsSampler<'_>) {
 
 /// The command and the partition have delays of their own, so the partition can follow any step of
 /// the change. A leader usually accepts a change only after its second moment, the first commit.
-fn add_interrupted_changes(draw: &mut SettingsSampler<'_>) {
+fn add_interrupted_changes(draw: &mut Sampler<'_>) {
     let index = draw.choose(&[0, 1, 1, 1]);
     let own = draw.swarm.moments.get(index).copied();
-    let start = MomentCondition {
+    let condition = MomentCondition {
         after: create_exponential(draw.sample_duration(2.0, 8.0)),
         ..MomentCondition::new(own.unwrap_or(Moment::ROLE_CHANGED.name))
     };
 
+    for start in draw.choose_occurrences(condition) {
+        add_interrupted_change(draw, start);
+    }
+}
+
+fn add_interrupted_change(draw: &mut Sampler<'_>, start: MomentCondition) {
     let at_once = MomentCondition::new(Moment::PREVIOUS_FAULT.name);
     draw.add_fault_table("heal")
         .set_toml_key("when", SettingValue::Moment(start.clone()));
@@ -226,7 +238,7 @@ fn add_interrupted_changes(draw: &mut SettingsSampler<'_>) {
 }
 
 /// Returns commands that change the members. A node on each side of a split may execute them.
-fn choose_commands(draw: &mut SettingsSampler<'_>) -> Vec<&'static str> {
+fn choose_commands(draw: &mut Sampler<'_>) -> Vec<&'static str> {
     let commands = draw.swarm.list_commands_that_change_members();
     if commands.is_empty() || draw.random_below(4) == 0 {
         return Vec::new();
@@ -236,11 +248,7 @@ fn choose_commands(draw: &mut SettingsSampler<'_>) -> Vec<&'static str> {
 }
 
 /// Returns the values of `when` for the copies of a burst.
-fn choose_starts(
-    draw: &mut SettingsSampler<'_>,
-    chance: f64,
-    after: &Latency,
-) -> Vec<MomentCondition> {
+fn choose_starts(draw: &mut Sampler<'_>, chance: f64, after: &Latency) -> Vec<MomentCondition> {
     let own = draw.swarm.moments.clone();
     let mut chances = Vec::new();
     let count = own.len().max(1) as u64;
@@ -271,25 +279,27 @@ fn choose_starts(
         chances.push((Moment::ROLE_CHANGED.name, chance / 2.0));
     }
 
-    let create_start = |(moment, chance)| MomentCondition {
-        chance: Probability::new(chance).unwrap_or(Probability::ALWAYS),
-        after: after.clone(),
-        ..MomentCondition::new(moment)
-    };
-
-    chances.into_iter().map(create_start).collect()
+    let mut starts = Vec::new();
+    for (moment, chance) in chances {
+        starts.extend(draw.choose_occurrences(MomentCondition {
+            chance: Probability::new(chance).unwrap_or(Probability::ALWAYS),
+            after: after.clone(),
+            ..MomentCondition::new(moment)
+        }));
+    }
+    starts
 }
 
 /// Adds the tables of a burst. The first table has no time yet.
 struct Burst<'a, 'b> {
-    draw: &'a mut SettingsSampler<'b>,
+    draw: &'a mut Sampler<'b>,
     kinds: &'a [&'static str],
     length: usize,
 }
 
 impl<'b> Burst<'_, 'b> {
     /// The fault occurs `after` the previous fault of the burst.
-    fn add_fault(&mut self, kind: &'static str, after: Latency) -> &mut SettingsSampler<'b> {
+    fn add_fault(&mut self, kind: &'static str, after: Latency) -> &mut Sampler<'b> {
         self.draw.add_fault_table(kind);
         self.length += 1;
         if self.length == 1 {
@@ -324,9 +334,7 @@ impl<'b> Burst<'_, 'b> {
         let draw = self.add_fault("partition", Latency::ZERO);
 
         match other {
-            Some(other) => {
-                draw.set_toml_key("between", SettingValue::TargetPair([Target::Itself, other]))
-            }
+            Some(other) => draw.set_link(Target::Itself, other),
             None => draw.set_target("isolate", Target::Itself),
         };
         draw.set_random_fault_duration(2.0, 1_000.0);
@@ -443,7 +451,7 @@ impl<'b> Burst<'_, 'b> {
 
 /// Returns a delay with the probability `tenths` / 10, and otherwise zero. Its mean is at most
 /// `max_ms` milliseconds.
-fn choose_gap(draw: &mut SettingsSampler<'_>, tenths: u64, max_ms: f64) -> Latency {
+fn choose_gap(draw: &mut Sampler<'_>, tenths: u64, max_ms: f64) -> Latency {
     if draw.random_below(10) < tenths {
         create_exponential(draw.sample_duration(1.0, max_ms))
     } else {
@@ -452,7 +460,7 @@ fn choose_gap(draw: &mut SettingsSampler<'_>, tenths: u64, max_ms: f64) -> Laten
 }
 
 /// Most restarts have no delay. The others take at most `max_ms` milliseconds on average.
-pub(super) fn set_restart(draw: &mut SettingsSampler<'_>, target: Target, max_ms: f64) {
+pub(super) fn set_restart(draw: &mut Sampler<'_>, target: Target, max_ms: f64) {
     draw.set_target("target", target);
     if draw.random_below(10) < 8 {
         let instant = SimDuration::from_us(1);
@@ -463,7 +471,7 @@ pub(super) fn set_restart(draw: &mut SettingsSampler<'_>, target: Target, max_ms
 }
 
 /// Holds the messages from or to `node` until a `change`.
-pub(super) fn set_hold(draw: &mut SettingsSampler<'_>, node: Target, change: NodeChange) {
+pub(super) fn set_hold(draw: &mut Sampler<'_>, node: Target, change: NodeChange) {
     let is_sender = draw.random_below(4) > 0;
     let awaits_other_end = change == NodeChange::Role && draw.flip_coin();
     let release = Release::new(change, is_sender != awaits_other_end);

@@ -2,8 +2,7 @@
 
 use super::KeyDraw;
 use crate::base::keys::{
-    FIRST_SEARCH, Key, KeyKind, SLOW_ROUND_TRIPS, SLOW_TRANSFERS, SettingValue, Settings,
-    Variation, VariedValue,
+    Key, KeyKind, SLOW_ROUND_TRIPS, SLOW_TRANSFERS, SettingValue, Settings, Variation, VariedValue,
 };
 use crate::base::{Probability, SimDuration};
 use crate::scenario::{ProtocolSpec, decode_default_value};
@@ -48,8 +47,8 @@ fn convert_variation(variation: &Variation) -> impl Iterator<Item = KeyDraw> {
             let own = Vec::from_iter(with.get(variation.key).cloned());
             with.remove_setting(variation.key);
 
-            let mut unless = [variation.unless, variation.excluded_faults].concat();
-            unless.retain(|name| *name != FIRST_SEARCH);
+            let mut unless = variation.unless.to_vec();
+            unless.extend(variation.list_excluded_faults());
             if unless.contains(&SLOW_TRANSFERS) {
                 unless.push(SLOW_ROUND_TRIPS);
             }

@@ -4,45 +4,35 @@
 //! * `derived` gives each other key a draw, from its variations or its type.
 //! * `layouts` has the draws that change the nodes, which the reader decodes in advance.
 //! * `selection` draws the settings of one seed.
-//! * `seed` adds the faults that these settings tolerate.
-//! * `servers` fits these faults to the promises and the pace of real servers, and `episodes` has
-//!   their own themes.
 
 mod declared;
 mod derived;
-mod episodes;
 mod layouts;
-mod seed;
 mod selection;
-mod servers;
 
 pub(crate) use declared::{DrawProblem, read_declared_draw};
-pub(super) use layouts::list_drawn_layouts;
-pub(super) use servers::keep_to_contract;
+pub(in crate::scenario) use layouts::list_drawn_layouts;
+pub(super) use selection::Selection;
 
-use super::checks::CHECK;
-use super::{CheckSettings, ProtocolSpec, Scenario};
+use std::sync::Arc;
+
+use super::versions::Change;
 use crate::base::Probability;
 use crate::base::keys::{Key, SettingValue, Settings, Variation};
+use crate::check::ConsistencyPromise;
+use crate::scenario::checks::CHECK;
+use crate::scenario::decode::Decoder;
+use crate::scenario::tables::Table;
+use crate::scenario::{CheckSettings, ProtocolSpec, Scenario, sections};
 use crate::workload::{self, TransactionConfig};
-
-/// The first version of the search that draws from the declarations.
-pub(crate) const FIRST_VERSION: u64 = 3;
 
 /// The share of the seeds in which a draw without `chance` applies.
 const USUAL_CHANCE: f64 = 0.3;
 
-/// The section of a drawn key. `faults/swarm.rs` draws the keys of links, disks and clocks.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Table {
-    Protocol,
-    Clients,
-    Check,
-}
-
 /// One attribute `#[draw]`. The manual of [`settings!`](crate::settings!) explains its clauses.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct KeyDraw {
+    /// The section of the protocol, `[clients]` or `[check]`.
     pub(crate) table: Table,
     pub(crate) key: &'static str,
     pub(crate) values: Vec<SettingValue>,
@@ -57,8 +47,8 @@ pub(crate) struct KeyDraw {
     unless: Vec<&'static str>,
     injects: Vec<&'static str>,
     required_by: Vec<&'static str>,
-    favours: Vec<&'static str>,
-    moments: Vec<&'static str>,
+    pub(super) favours: Vec<&'static str>,
+    pub(super) moments: Vec<&'static str>,
 }
 
 /// All that a scenario needs from its protocol to draw the settings of a seed.
@@ -123,8 +113,32 @@ fn has_one_of(settings: &Settings, key: &str, values: &[SettingValue]) -> bool {
     settings.get(key).is_some_and(|own| values.contains(own))
 }
 
+impl Decoder<'_> {
+    /// Call this function after the decoders of `[swarm]` and `[check]`.
+    pub(in crate::scenario) fn prepare_draws(&self) -> Option<Arc<Draws>> {
+        let protocol = self
+            .protocol
+            .filter(|_| self.search_version.has(Change::DeclaredDraws))?;
+        let check = &self.private.check;
+        let has_fixed_levels = check.levels.is_some()
+            || check.stops_at_violation
+            || !self.contestants.is_empty()
+            || self.root.contains_key(sections::EXPECT.name)
+            || self.root.contains_key(sections::NODE_SETTINGS.name);
+
+        Some(Arc::new(Draws::new(protocol, !has_fixed_levels)))
+    }
+}
+
 impl Draws {
-    pub(super) fn new(protocol: &ProtocolSpec, may_change_levels: bool) -> Self {
+    /// Returns the levels that the protocol promises with `settings`, in sorted order.
+    pub(super) fn list_levels(&self, settings: &Settings) -> Vec<ConsistencyPromise> {
+        let mut levels = (self.protocol.promises)(settings).to_vec();
+        levels.sort_unstable();
+        levels
+    }
+
+    fn new(protocol: &ProtocolSpec, may_change_levels: bool) -> Self {
         let mut all = list_draws(protocol);
         all.retain(|draw| draw.never.is_none());
 
@@ -183,6 +197,11 @@ pub(crate) fn list_draws(protocol: &ProtocolSpec) -> Vec<KeyDraw> {
 }
 
 impl Scenario {
+    /// Returns true if the checked levels just follow from the settings of the protocol.
+    pub(super) fn has_levels_of_protocol(&self, draws: &Draws) -> bool {
+        draws.may_change_levels && self.promises == draws.list_levels(&self.protocol_settings)
+    }
+
     /// Lists each value of the protocol with each kind of fault that it does not tolerate.
     pub(crate) fn list_intolerances(&self) -> Vec<(&'static str, &SettingValue, &'static str)> {
         let mut all = Vec::new();
