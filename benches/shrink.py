@@ -20,6 +20,8 @@ import tempfile
 
 # The shrinker was not tuned with these seeds.
 SEEDS = "4000000000..4000100000"
+# The newest version of the search.
+VERSION = 3
 BUGS = """
     abd/acknowledges-before-sync abd/amnesia abd/reads-without-write-back
     multi-paxos/adopts-first-value multi-paxos/mixes-ballots multi-paxos/reads-unconfirmed
@@ -35,7 +37,6 @@ BUGS = """
     zookeeper/counts-truncated-acks zookeeper/replays-without-snapshot zookeeper-failover/compares-unfenced-logs
     arangodb/promotes-stale-follower arangodb/sync-delays-takeover aerospike/skips-unreplicated-record
 """.split()
-# These run with version 2 of the search, which has the checks of health.
 LIVENESS_BUGS = """
     aerospike/keeps-lost-regime aerospike/stays-re-replicating arangodb/sync-delays-takeover multi-paxos/leaves-gaps
     primary-secondary/counts-old-incarnations primary-secondary/stops-for-good
@@ -69,9 +70,9 @@ def count_cpu_seconds():
     return usage.ru_utime + usage.ru_stime
 
 
-def measure(bug, version, program, folder):
+def measure(bug, program, folder):
     protocol = bug.split("/")[0]
-    scenario = [f"deep/{protocol}", "--set", f"swarm.version={version}", "--set", f'bugs=["{bug}"]']
+    scenario = [f"deep/{protocol}", "--set", f"swarm.version={VERSION}", "--set", f'bugs=["{bug}"]']
     failure = call([program, "sweep", *scenario, "--seeds", SEEDS, "--max-failures", 1, "--threads", 1], folder, 1)
     kind = find_failure_kind(folder)
     before = count_cpu_seconds()
@@ -87,16 +88,16 @@ def measure(bug, version, program, folder):
     reproduced = sum((report["kind"], run["verdict"], run["digest"]) == (kind, "invalid", report["digest"]) for run in runs)
     row |= {"reproduced_of_10": reproduced, "failing_of_100_other_seeds": report["ablation"]["failing_seeds"]}
     row |= {pins: report["shrunk"][pins] for pins in PINS}
-    row |= {"scenario": scenario[0], "swarm_version": version, "warnings": len(runs[0].get("warnings", []))}
+    row |= {"scenario": scenario[0], "swarm_version": VERSION, "warnings": len(runs[0].get("warnings", []))}
     unpinned = "failing_seeds_without_pins" if any(row[pins] for pins in PINS) else "failing_seeds"
     return row | {"failing_of_100_without_pins": report["ablation"].get(unpinned)}
 
 
-def measure_all(bugs, version, program):
+def measure_all(bugs, program):
     rows = []
     for bug in bugs:
         with tempfile.TemporaryDirectory() as folder:
-            rows.append(measure(bug, version, program, pathlib.Path(folder)))
+            rows.append(measure(bug, program, pathlib.Path(folder)))
         print(f"{len(rows)} of {len(bugs)}: {bug}", file=sys.stderr)
     return rows
 
@@ -124,8 +125,8 @@ def summarize(title, rows):
 def main():
     path = pathlib.Path(sys.argv[1]).resolve()
     program = path / "atropos" if path.is_dir() else path
-    failures = measure_all(BUGS, 1, program)
-    stalls = measure_all(LIVENESS_BUGS, 2, program)
+    failures = measure_all(BUGS, program)
+    stalls = measure_all(LIVENESS_BUGS, program)
     rows = failures + stalls
 
     writer = csv.DictWriter(sys.stdout, rows[0], lineterminator="\n")
