@@ -936,7 +936,7 @@ fn builtin_protocols_have_no_mistakes() {
 }
 
 #[test]
-#[ignore = "runs all shipped scenarios"]
+#[ignore = "takes all shipped scenarios"]
 fn shipped_scenarios_show_no_mistakes() {
     let mut names = shipped::names();
     assert_no_mistakes_in_shipped_scenarios(&names, 1);

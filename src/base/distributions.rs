@@ -227,6 +227,7 @@ mod tests {
 
     /// At a second, an estimate without the test of its rounding would often be wrong.
     #[test]
+    #[ignore = "slow tier"]
     fn samples_equal_their_definition() {
         for ns in [0, 1, 1_000_000, 1_000_000_000, 100_000_000_000, u64::MAX] {
             for fractions @ [fraction, _] in list_pairs() {

@@ -275,6 +275,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn parallel_readers_agree_with_the_reader_of_whole_files() {
         fn property(File(text): File, size: u8) {
             let reader = create_reader(usize::from(size) + 1);
@@ -328,6 +329,7 @@ mod tests {
     ];
 
     #[test]
+    #[ignore = "slow tier"]
     fn parallel_reader_of_edn_agrees_with_the_reader_of_whole_files() {
         fn property(choices: Vec<u8>, size: u8, requires_keys: bool, is_of_windows: bool) {
             // A file with many odd lines would fail at one of its first lines.
@@ -380,6 +382,7 @@ mod tests {
     ];
 
     #[test]
+    #[ignore = "slow tier"]
     fn parallel_readers_keep_the_steps_of_transactions() {
         fn property(choices: Vec<(u8, u8)>, size: u8, is_edn: bool) {
             let mut text = String::new();
@@ -447,6 +450,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn endless_line_is_refused() {
         let mut source = b"\n\n".chain(io::repeat(b'x'));
         let read = create_reader(BLOCK_BYTES).read_events(&mut source);

@@ -259,6 +259,7 @@ fn names_declared_by_a_protocol_are_checked() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn interrupted_comparison_does_not_replace_complete_results() {
     let folder = create_test_folder("compare-part");
     let args = ["compare", "--protocols", "raft,abd", "--seeds", "0..20"];
@@ -561,6 +562,7 @@ fn results_are_saved_before_the_timeline_is_recorded() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shrink_runs_and_records_little_after_its_time_limit() {
     let folder = create_test_folder("shrink-late");
     let runs = AtomicU64::new(0);

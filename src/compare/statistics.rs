@@ -518,6 +518,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn samples_of_equal_distributions_rarely_differ() {
         let mut source = SampleGenerator::new(4);
         let undetected = |_: &usize| {

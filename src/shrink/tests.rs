@@ -246,6 +246,7 @@ fn no_attempt_adds_a_latency_to_a_scenario_with_regions() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn second_search_removes_faults_for_which_the_first_had_no_work_left() {
     let text = "protocol = 'raft'\npreset = 'hunt'\nbugs = ['raft/votes-by-length']";
     let scenario = try_read(text).unwrap();
@@ -318,6 +319,7 @@ fn settings_that_change_the_run_stay_without_a_control() {
 
 /// With the default of a removed timeout, a run could stall for an unrelated reason.
 #[test]
+#[ignore = "slow tier"]
 fn stall_without_a_control_keeps_all_protocol_settings() {
     let text = "protocol = 'raft'\n\
          nodes = 3\n\

@@ -292,6 +292,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn equal_operation_intervals_never_drift() {
         check_property(500, has_equal_intervals as fn(u64, u8) -> bool);
 
@@ -305,6 +306,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn poisson_intervals_are_exponential() {
         for (rate, clients) in [(0.5, 1), (3_000.0, 7), (9_999_999.0, 5)] {
             let all = list_start_times(

@@ -73,6 +73,7 @@ fn search_allocates_less_than_once_per_ten_operations() {
 
 /// The limit includes the counterexample of an invalid history.
 #[test]
+#[ignore = "slow tier"]
 fn checking_a_million_operations_takes_less_than_150_mb() {
     for stale in [false, true] {
         let bytes = measure_check(Shape {

@@ -15,6 +15,7 @@ fn in_steady_state<P: Process>(mut world: World<P>, events: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn events_do_not_allocate_in_steady_state() {
     assert_eq!(in_steady_state(ping_pong::world(), 10_000), 0, "ping-pong");
     assert_eq!(

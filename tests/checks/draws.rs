@@ -166,6 +166,7 @@ fn list_wanted(protocol: &ProtocolSpec) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn search_draws_each_key_value_and_tolerated_fault() {
     let mut protocols = registry::specs();
     protocols.retain(|one| !["program", "servers"].contains(&one.name));

@@ -314,6 +314,7 @@ fn liveness_waits_for_work_delayed_by_past_faults() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn liveness_needs_clients_that_retry_on_other_nodes() {
     let run = |clients: &str| {
         let text = format!(

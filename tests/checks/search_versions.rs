@@ -61,6 +61,7 @@ fn upgraded_file_has_the_runs_of_both_versions() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn scenario_of_a_seed_repeats_its_run() {
     for name in shipped::names()
         .iter()

@@ -84,6 +84,7 @@ fn stalled_cluster_is_found_despite_message_loss() {
 
 /// The liveness bound is independent of client timeouts, rates and think times.
 #[test]
+#[ignore = "slow tier"]
 fn stalled_cluster_is_found_with_any_client_settings() {
     for clients in [
         "timeout = \"60s\"\nthink = \"50ms\"",

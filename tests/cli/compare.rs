@@ -175,6 +175,7 @@ fn commands_accept_a_single_contestant() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn regression_against_the_baseline_fails() {
     let folder = contest("baseline");
     folder

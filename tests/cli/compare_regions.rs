@@ -30,6 +30,7 @@ fn create_folder() -> Folder {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn equal_means_do_not_hide_the_regions() {
     let folder = create_folder();
     let out = folder.atropos(COMPARE).with(0).out;

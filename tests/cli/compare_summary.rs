@@ -144,6 +144,7 @@ fn summary_names_a_level_that_was_violated() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn queueing_at_a_slow_server_is_ranked() {
     let folder = Folder::new("balancing");
     let command =
@@ -257,6 +258,7 @@ fn page_begins_with_the_answer_and_the_summary() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn guide_shows_the_output_of_its_comparison() {
     const COMMAND: &str = "compare compare/wan3 --seeds 0..5";
     let out = Folder::new("guide").atropos(COMMAND).with(0).out;
@@ -272,6 +274,7 @@ fn guide_shows_the_output_of_its_comparison() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn outages_below_the_limit_make_the_mean_a_bound() {
     let folder = create_folder(
         "protocol = 'raft'\nduration = '3s'\nnetwork.latency = '1ms'\n\

@@ -104,6 +104,7 @@ fn new_scenarios_have_the_newest_edition() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shrunk_scenario_keeps_the_edition() {
     let text =
         "protocol = 'abd'\nduration = '1s'\nbugs = ['abd/tags-without-writer']\nclients.keys = 1";

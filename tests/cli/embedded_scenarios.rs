@@ -23,6 +23,7 @@ fn digest(ended: &Ended) -> String {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shipped_scenarios_run_by_name_and_by_path() {
     let folder = folder_without_scenarios("installed");
     let readme =
@@ -69,6 +70,7 @@ fn shipped_scenarios_run_by_name_and_by_path() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn local_scenario_overrides_shipped_one() {
     let folder = folder_without_scenarios("own");
     fs::create_dir_all(folder.0.join("scenarios/raft")).unwrap();
@@ -100,6 +102,7 @@ fn local_scenario_overrides_shipped_one() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn local_scenarios_do_not_hide_shipped_ones() {
     let folder = folder_without_scenarios("beside-own");
     for name in ["paxos", "raft"] {

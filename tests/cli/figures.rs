@@ -345,6 +345,7 @@ fn comparison_shows_the_outage_of_one_shard() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn latencies_of_stalls_and_timeouts_are_not_ranked() {
     let folder = Folder::new("stalls");
     let out = folder

@@ -182,6 +182,7 @@ fn fork_keeps_the_faults_and_settings_of_the_file() {
 const BUG: &str = "protocol = 'raft'\npreset = 'hunt'\nnodes = 3\nbugs = ['raft/amnesia']\n";
 
 #[test]
+#[ignore = "slow tier"]
 fn guided_sweep_does_not_depend_on_threads() {
     let folder = Folder::new("guided-threads");
     folder.write("bug.toml", BUG);
@@ -346,6 +347,7 @@ fn clients_skip_operations_only_while_the_cluster_is_calm() {
 /// Counts the seeds of 1,000 that select both a value of a setting and a kind of fault. With
 /// `--nocapture`, the test prints the rarest pairs.
 #[test]
+#[ignore = "slow tier"]
 fn every_setting_meets_every_compatible_fault() {
     for protocol in ["raft", "multi-paxos", "paxos", "primary-secondary", "abd"] {
         let scenario = shipped::scenario(&format!("hunt/{protocol}"), &[]);

@@ -246,6 +246,7 @@ fn sweep_saves_its_results_and_ends_after_three_hangs() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn every_command_ends_and_names_the_handler() {
     let folder = create_folder();
 

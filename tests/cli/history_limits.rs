@@ -111,6 +111,7 @@ fn memory_limit_covers_transactions_and_workloads() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow tier"]
 fn no_limit_of_the_address_space_aborts_a_check() {
     let folder = crate::folder::Folder::new("address-space");
     let run = |mebibytes: u32, arguments: &str| {

@@ -392,6 +392,7 @@ fn timeout_is_timer() {
 /// A remainder in one part would also add up. So the network must equal its messages, and the
 /// disk must not exceed the syncs that fit between them.
 #[test]
+#[ignore = "slow tier"]
 fn parts_add_up_under_faults_in_all_protocols() {
     let faults = r#"
         network.loss = 0.02

@@ -57,6 +57,7 @@ mod memory {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn overload_ends_at_the_memory_limit_in_each_command() {
         let folder = Folder::new("overload");
         folder.write("load.toml", OVERLOAD);
@@ -75,6 +76,7 @@ mod memory {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn timeline_shrinks_to_fit_the_memory_limit() {
         let folder = Folder::new("small-timeline");
         folder.write("late.toml", LATE_FAILURE);

@@ -18,6 +18,7 @@ fn list_shipped(prefix: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn pipe_gets_one_line_for_each_scenario_of_the_folder() {
     let folder = Folder::new("list-folder");
     for (argument, prefix) in [
@@ -81,6 +82,7 @@ mod on_terminal {
     use super::{Folder, list_shipped};
 
     #[test]
+    #[ignore = "slow tier"]
     fn overview_describes_each_folder_and_where_to_begin() {
         let text = run(&Folder::new("list-overview"), "list scenarios");
         assert!(text.lines().count() < 40, "{text}");
@@ -105,6 +107,7 @@ mod on_terminal {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn overview_shows_own_and_invalid_scenarios() {
         let folder = Folder::new("list-own");
         folder.write("scenarios/raft/bad.toml", "nodes = 0\n");

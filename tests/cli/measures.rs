@@ -254,6 +254,7 @@ fn sweep_table(folder: &Folder) -> Vec<csv::StringRecord> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn measures_agree_in_csv_json_summary_and_merge() {
     let folder = Folder::new("measures");
     let scenario = include_str!("../../scenarios/bugs/raft/reads-before-noop.toml");

@@ -136,6 +136,7 @@ fn explain_suggests_the_nearest_name() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn list_prints_all_names_and_marks_invalid_scenarios() {
     let folder = Folder::new("list");
     assert!(
@@ -233,7 +234,7 @@ fn schema_command_prints_the_committed_schema() {
     let committed = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/scenario.schema.json");
     assert!(
         printed == fs::read_to_string(committed).unwrap(),
-        "ATROPOS_BLESS=1 cargo test --test docs"
+        "ATROPOS_BLESS=1 cargo edit-test --test docs"
     );
 }
 
@@ -468,6 +469,7 @@ fn results_page_documents_every_field() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn explain_knows_every_name_in_the_output() {
     let folder = Folder::new("output-names");
     let check = "[check]\nmeasure = [\"durability\", \"staleness\", \"outage\"]\n";

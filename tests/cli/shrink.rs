@@ -86,6 +86,7 @@ fn shrunk_scenario_is_small_and_fails_on_its_own() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn result_does_not_depend_on_threads() {
     let folder = Folder::new("shrink-threads");
     let seed = find_failing_seed(
@@ -138,6 +139,7 @@ transaction_timeout = '300ms'
 mode = 'ap'";
 
 #[test]
+#[ignore = "slow tier"]
 fn unfinished_search_keeps_a_smaller_saved_result() {
     let folder = Folder::new("shrink-keeps");
     folder.write("bug.toml", SKIPS_REPLICATION);
@@ -356,6 +358,7 @@ fn report_counts_and_describes_pins() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn commands_get_node_ids_and_then_need_no_operation() {
     let folder = Folder::new("shrink-command-ids");
     folder.write(
@@ -371,7 +374,7 @@ fn commands_get_node_ids_and_then_need_no_operation() {
 
 /// Few other seeds fail, and most of the 340 faults only shift the timing.
 #[test]
-#[ignore = "slow"]
+#[ignore = "takes a while"]
 fn rare_failure_loses_its_faults_and_single_operations() {
     let folder = Folder::new("shrink-rare");
     let text = "protocol = 'raft'\npreset = 'hunt'\nnodes = 5\nraft.voters = 3\n\
@@ -389,6 +392,7 @@ fn rare_failure_loses_its_faults_and_single_operations() {
 
 /// The search lowers `max_queue`, until a correct balancer would exceed it later in the run.
 #[test]
+#[ignore = "slow tier"]
 fn shrunk_scenario_has_no_violation_without_its_bug() {
     let folder = Folder::new("shrink-control");
     let failure = "deep/sharded --set bugs=['sharded/stale-metrics'] --seed 0x3b20bc5";
@@ -412,6 +416,7 @@ fn run_shrunk(folder: &Folder, report: &Value, arguments: &str) -> Vec<Value> {
 
 /// Without pauses, clients follow no pinned operations, like a `Client` of a user.
 #[test]
+#[ignore = "slow tier"]
 fn other_seeds_fail_with_the_bug_and_pass_without_it() {
     let without_pauses = "protocol = 'abd'\nduration = '1s'\nbugs = ['abd/tags-without-writer']\n\
         clients = { keys = 1, think = '0s' }";
@@ -462,6 +467,7 @@ fn failure_of_every_seed_gets_no_pins() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shrunk_scenario_has_no_warnings() {
     let unused = "--set clock.poll_error=1ms --set swarm.max_down=1 --set clients.until=1h";
 
@@ -482,6 +488,7 @@ fn shrunk_scenario_has_no_warnings() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn stall_loses_its_later_faults_with_little_effort() {
     let folder = Folder::new("shrink-stall");
     folder.write(
@@ -498,6 +505,7 @@ fn stall_loses_its_later_faults_with_little_effort() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn random_minority_becomes_a_fault() {
     let folder = Folder::new("shrink-minority");
     folder.write(

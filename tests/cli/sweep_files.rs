@@ -177,6 +177,7 @@ fn interrupted_merge_leaves_no_partial_files() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn sweep_that_ends_early_does_not_replace_complete_results() {
     let folder = Folder::new("early");
     folder.write("stale.toml", STALE);

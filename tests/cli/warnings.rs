@@ -179,6 +179,7 @@ const CONDITIONS: &[(&str, &str, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow tier"]
 fn a_setting_with_a_warning_does_not_change_the_run() {
     let folder = Folder::new("conditions");
     let find_digest = |text: &str| {
@@ -259,6 +260,7 @@ fn warnings_follow_bases_options_and_contestants() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shipped_scenarios_have_no_warnings() {
     let names = shipped::names().join(" ");
     assert_eq!(

@@ -224,6 +224,7 @@ fn names() -> Vec<(String, &'static str)> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn every_name_is_documented_and_explained() {
     let reference = reference();
     let guide = reference.format_scenario_guide();

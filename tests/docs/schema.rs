@@ -110,6 +110,7 @@ fn shipped_scenarios_match_and_reference_the_schema() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn schema_accepts_defaults_and_examples() {
     let validator = Validator::new();
     let reference = Reference::new(registry::specs());
@@ -522,6 +523,7 @@ fn value(stream: &mut RandomStream, kind: KeyKind, words: &[String]) -> String {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn schema_accepts_all_scenarios_that_reader_accepts() {
     compare_schema_with_reader(20);
 }

@@ -293,6 +293,28 @@ fn files_start_with_module_docs() {
     }
 }
 
+/// A misspelt reason would take a test out of the gate.
+#[test]
+fn ignored_test_is_of_the_slow_tier_or_says_why_not() {
+    let mut slow_tier = 0;
+
+    for (path, text) in ["src", "tests", "examples"].into_iter().flat_map(sources) {
+        for line in text.lines().map(str::trim) {
+            let Some(reason) = line.strip_prefix("#[ignore") else {
+                continue;
+            };
+
+            let is_slow_tier = reason == " = \"slow tier\"]";
+            let is_long = reason.starts_with(" = \"takes ") || reason.starts_with(" = \"needs ");
+            assert!(is_slow_tier || is_long, "{}: {line}", path.display());
+
+            slow_tier += u32::from(is_slow_tier);
+        }
+    }
+
+    assert!(slow_tier > 100, "{slow_tier}");
+}
+
 #[test]
 fn generic_module_names_are_not_used() {
     for (path, _) in sources("src") {

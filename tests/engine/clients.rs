@@ -392,6 +392,7 @@ fn sequence_numbers_are_unique_and_sessions_bounded() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn open_loop_arrivals_are_independent_of_responses() {
     for seed in 0..60 {
         for pattern in [ArrivalPattern::Poisson, ArrivalPattern::Constant] {
@@ -465,6 +466,7 @@ fn open_loop_latency_includes_queueing_delay() {
 /// Poisson arrivals at a utilization `rho` of 0.8 form an M/D/1 queue. The mean wait is
 /// `rho / (2 (1 - rho))` times the 4 ms of an operation, so the mean latency is 12 ms.
 #[test]
+#[ignore = "slow tier"]
 fn poisson_arrivals_match_md1_queueing_delay() {
     let open = latencies_of_one_client(at_rate(200.0, ArrivalPattern::Poisson, Some(1)), 4_000);
     assert!(

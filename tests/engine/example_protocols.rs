@@ -77,6 +77,7 @@ fn register_survives_random_faults() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn hunt_of_the_tutorial_finds_only_the_planted_bug() {
     let hunt = "protocol = 'caspaxos'\npreset = 'hunt'\nnodes = 3\n";
     let count = |bugs| count_violations_in(0..40, caspaxos::CASPAXOS, hunt, bugs);

@@ -230,6 +230,7 @@ fn run_to_end(mut world: RaftWorld) -> (u64, Counters) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn all_execution_paths_produce_the_same_digest() {
     for seed in 0..FIRST_SEED_WITH_CONSTANT_LINKS + 8 {
         let fast = run_to_end(world(seed));

@@ -218,6 +218,7 @@ fn fault_that_causes_its_own_moment_does_not_flood_the_cluster() {
 
 /// A moment that no node reaches would waste the faults of a search.
 #[test]
+#[ignore = "slow tier"]
 fn protocols_reach_all_their_moments() {
     for ProtocolSpec { name, section, .. } in registry::specs() {
         // The tests of programs reach its moments.

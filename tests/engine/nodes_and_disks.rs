@@ -422,6 +422,7 @@ fn corrupt_record_is_reported_at_every_restart() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn records_rot_with_the_configured_probability() {
     let every = When {
         first: Some(SimTime::ZERO + MS(10)),

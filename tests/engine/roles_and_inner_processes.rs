@@ -378,6 +378,7 @@ fn count_invalid_runs(scenario: &Scenario, seeds: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn lock_service_tolerates_random_faults_and_its_bug_is_found() {
     assert_eq!(
         count_invalid_runs(&read_lock_scenario("preset = 'hell'").unwrap(), 20),

@@ -183,6 +183,7 @@ fn edge_values(key: &Key) -> Vec<String> {
 /// Sets each key to its default, minimum and maximum. Either the scenario is rejected, or no seed
 /// draws a conflicting setting.
 #[test]
+#[ignore = "slow tier"]
 fn swarm_draws_never_conflict_with_explicit_keys() {
     let specs = registry::specs();
     let mut set = 0;
@@ -302,6 +303,7 @@ fn swarm_seeds_never_panic_with_explicit_defaults() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn swarm_runs_in_small_and_large_clusters() {
     for protocol in registry::specs() {
         for (nodes, preset) in [(1, "hunt"), (1, "hell"), (2, "hunt"), (20, "hunt")] {

@@ -154,6 +154,7 @@ fn cluster_without_a_zookeeper_voter_is_an_error() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn exported_seed_of_each_deep_scenario_has_the_same_digest() {
     for protocol in registry::specs()
         .iter()

@@ -113,6 +113,7 @@ fn undamaged_histories_are_parsed() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn damaged_histories_are_parsed_or_rejected() {
     let rejected = damaged_histories(20_000);
     // The damage is useful only if some histories are rejected and some are not.
@@ -127,6 +128,7 @@ fn many_damaged_histories_are_parsed_or_rejected() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn large_malformed_history_is_parsed_in_bounded_memory() {
     for line in [
         "{",

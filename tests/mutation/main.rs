@@ -89,6 +89,7 @@ fn damaged_scenarios(count: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn damaged_scenarios_are_parsed_or_rejected() {
     let rejected = damaged_scenarios(10_000);
     // The damage is useful only if some scenarios are rejected and some are not.
@@ -103,6 +104,7 @@ fn many_damaged_scenarios_are_parsed_or_rejected() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn large_malformed_scenario_is_rejected_in_bounded_memory() {
     for line in [
         "a\u{300}b = 1\n",

@@ -224,6 +224,7 @@ fn losses_and_outages_equal_those_of_the_oracles() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn lossless_protocols_lose_no_write() {
     check_lossless_protocols(0..2);
 }

@@ -37,6 +37,7 @@ fn read_beside(text: &str) -> Scenario {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn both_modes_have_their_expected_verdicts() {
     measure_faults(1);
 }

@@ -186,7 +186,7 @@ fn means(scenario: &Scenario, seeds: std::ops::Range<u64>) -> Vec<f64> {
 /// With 95% intervals, 95 of 100 comparisons show no difference on average. Fewer than 91 have a
 /// probability of 1 in 40.
 #[test]
-#[ignore = "slow: four thousand runs"]
+#[ignore = "takes four thousand runs"]
 fn equal_samples_rarely_show_a_difference() {
     let all = shipped_contestants("lan", &["duration=1s", "clients.count=3"]);
     for Contestant { name, scenario } in all {
@@ -209,7 +209,7 @@ fn equal_samples_rarely_show_a_difference() {
 
 /// Compares the width of the confidence interval of the mean latency, with and without pairing.
 #[test]
-#[ignore = "slow: 600 runs"]
+#[ignore = "takes 600 runs"]
 fn pairing_narrows_confidence_intervals() {
     for name in ["wan5", "leader-crash", "flaky-disk"] {
         let all = shipped_contestants(name, &[]);

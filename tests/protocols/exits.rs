@@ -27,6 +27,7 @@ pub(super) fn assert_all_valid(name: &str, outcomes: &[Outcome]) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn each_protocol_survives_random_exits() {
     for name in shipped::names() {
         if !name.starts_with("deep/") {

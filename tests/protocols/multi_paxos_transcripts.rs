@@ -1,7 +1,7 @@
 //! Golden transcripts of Multi-Paxos in subtle situations. Each is short enough to compare with the
 //! papers line by line.
 //!
-//! `ATROPOS_BLESS=1 cargo test --test protocols multi_paxos_transcripts` updates the transcripts;
+//! `ATROPOS_BLESS=1 cargo edit-test --test protocols multi_paxos_transcripts` updates the transcripts;
 //! review the diff. Messages take 10 ms and disk syncs 1 ms, so that timestamps show the cause of
 //! each event.
 

@@ -1,7 +1,7 @@
 //! Golden transcripts of Paxos in subtle situations. Each is short enough to compare with *Paxos
 //! Made Simple* line by line.
 //!
-//! `ATROPOS_BLESS=1 cargo test --test protocols paxos_transcripts -- --skip multi` updates the
+//! `ATROPOS_BLESS=1 cargo edit-test --test protocols paxos_transcripts -- --skip multi` updates the
 //! transcripts; review the diff. Messages take 10 ms and disk syncs 1 ms, so that timestamps show
 //! the cause of each event.
 

@@ -31,6 +31,7 @@ fn ms(ms: u64) -> SimDuration {
 /// The grace period starts with the last heartbeat, at most one interval before the crash. The
 /// supervisors then need one check, one compare-and-swap and one message.
 #[test]
+#[ignore = "slow tier"]
 fn failover_time_is_about_the_grace_period() {
     for (form, times, [heartbeat, grace, supervision]) in [
         ("in-sync", "", [1_000, 15_000, 1_000]),
@@ -268,6 +269,7 @@ fn acknowledged(history: &History) -> Vec<(SimTime, bool)> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn asynchronous_failover_loses_only_writes_within_the_lag() {
     let crash = ms(5_000);
     let lag = ms(400 + 2 + 4);

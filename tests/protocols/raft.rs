@@ -212,7 +212,7 @@ fn raft_tolerates_schedules_that_once_failed() {
 
 /// Ten thousand schedules; takes about a minute in a release build.
 #[test]
-#[ignore = "slow: thousands of runs"]
+#[ignore = "takes thousands of runs"]
 fn raft_tolerates_10000_random_fault_schedules() {
     assert_valid(1_000..11_000);
 }
@@ -302,7 +302,7 @@ fn raft_tolerates_random_node_and_disk_faults() {
 
 /// Five thousand schedules; takes about a minute in a release build.
 #[test]
-#[ignore = "slow: thousands of runs"]
+#[ignore = "takes thousands of runs"]
 fn raft_tolerates_5000_node_and_disk_fault_schedules() {
     assert_valid_with_node_and_disk_faults(1_000..6_000);
 }

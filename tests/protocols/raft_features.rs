@@ -135,6 +135,7 @@ fn every_node_installs_a_snapshot_in_chunks() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn membership_changes_in_joint_single_and_apply_mode() {
     for (name, nodes) in [
         ("members-joint", 7),
@@ -288,6 +289,7 @@ fn check_quorum_makes_an_isolated_leader_step_down() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn read_modes_have_their_expected_costs() {
     let lease = scenario("reads-lease");
     let (outcome, _) = run(&lease);

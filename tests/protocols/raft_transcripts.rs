@@ -1,6 +1,6 @@
 //! Golden transcripts of Raft, each short enough to compare line by line with the dissertation.
 //!
-//! `ATROPOS_BLESS=1 cargo test --test protocols raft_transcripts` rewrites them; review the diff.
+//! `ATROPOS_BLESS=1 cargo edit-test --test protocols raft_transcripts` rewrites them; review the diff.
 //! Links take 10 ms and disks 1 ms, so the times show whether a step waited for a message or a
 //! sync.
 

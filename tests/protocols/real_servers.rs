@@ -126,6 +126,7 @@ fn early_campaign_is_no_outage() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn outages_of_etcd_are_near_the_measured_ones() {
     for (name, measured) in [
         ("etcd-25ms-kill", 1.59),
@@ -172,6 +173,7 @@ fn patient_writers_of_etcd_sometimes_all_hang() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn killed_zookeeper_recovers_without_expired_sessions() {
     for (name, set, measured) in [
         ("zookeeper-25ms-kill", &[][..], 0.6..=1.5),
@@ -194,6 +196,7 @@ fn killed_zookeeper_recovers_without_expired_sessions() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn stopped_zookeeper_expires_only_sessions_of_new_clients() {
     for (name, measured) in [
         ("zookeeper-25ms-stop", 11.1),
@@ -220,6 +223,7 @@ fn copy_cases(names: &[&str]) -> Folder {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn session_of_a_dead_client_expires_after_10_to_13_s() {
     let folder = copy_cases(&["zookeeper-25ms.toml", "zookeeper-expiry.toml"]);
     let trace = folder

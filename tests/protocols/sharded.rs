@@ -278,6 +278,7 @@ fn calculate_two_choices_mean() -> f64 {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn latencies_of_balancers_match_queueing_theory() {
     let measure = |scenario: &Scenario| {
         let LatencySummary { mean, p50, p90, .. } = summarize_latencies(&run_valid(scenario, 0));

@@ -191,6 +191,7 @@ fn assert_transfers_are_frugal(speeds: &[u64], links: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn transfers_at_one_mbit_send_at_most_twice_their_size() {
     assert_transfers_are_frugal(&[1], &[""]);
 }

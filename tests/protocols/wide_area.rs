@@ -79,13 +79,14 @@ fn compare_clusters(step: usize, compare: impl Fn(&Trips, &[&str], &[&str])) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn multi_paxos_write_latency_matches_formula() {
     compare_clusters(10, compare_multi_paxos_placements);
 }
 
 /// Ten times as many clusters; takes one to two minutes.
 #[test]
-#[ignore = "slow: six thousand runs"]
+#[ignore = "takes six thousand runs"]
 fn multi_paxos_write_latency_matches_in_all_clusters() {
     compare_clusters(1, compare_multi_paxos_placements);
 }
@@ -161,13 +162,14 @@ fn compare_abd_placements(trips: &Trips, regions: &[&str], all_regions: &[&str])
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn abd_latency_matches_formula() {
     compare_clusters(10, compare_abd_placements);
 }
 
 /// Takes one to two minutes.
 #[test]
-#[ignore = "slow: two thousand runs"]
+#[ignore = "takes two thousand runs"]
 fn abd_latency_matches_formula_in_all_clusters() {
     compare_clusters(1, compare_abd_placements);
 }

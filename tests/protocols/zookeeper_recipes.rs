@@ -191,7 +191,7 @@ fn trace_names_workers_by_their_ids_in_the_cluster() {
 }
 
 #[test]
-#[ignore = "slow: 6,000 runs"]
+#[ignore = "takes 6,000 runs"]
 fn hunts_with_workers_raise_no_false_alarm() {
     for recipe in RECIPES {
         let scenario = read_text(&format!(

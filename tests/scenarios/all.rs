@@ -5,12 +5,13 @@ use std::sync::LazyLock;
 
 use atropos::base::{Seed, SimDuration};
 use atropos::check::Verdict;
+use atropos::protocols::PROTOCOLS;
 use atropos::registry;
 use atropos::report::RunResults;
 use atropos::run::Outcome;
 use atropos::scenario::Scenario;
 
-use crate::support::parallel;
+use crate::support::{parallel, read_file};
 use crate::{golden, shipped};
 
 /// A line for each scenario, with the digest that `atropos run SCENARIO` prints.
@@ -102,6 +103,7 @@ fn every_scenario_parses_and_has_a_description() {
 
 /// Same seed, same run. CONTRIBUTING.md has the rule for a changed digest.
 #[test]
+#[ignore = "slow tier"]
 fn every_scenario_has_its_verdict_and_pinned_digest() {
     let lines = parallel::map(ALL.as_slice(), &|(name, scenario)| {
         let outcome = registry::run(scenario, scenario.seed, &mut ());
@@ -116,6 +118,27 @@ fn every_scenario_has_its_verdict_and_pinned_digest() {
     });
 
     golden::check_file(DIGESTS, &lines.concat());
+}
+
+/// The sample of the pinned digests for the quick tier.
+#[test]
+fn deep_scenario_of_each_protocol_has_its_pinned_digest() {
+    let pinned = read_file(DIGESTS);
+
+    for protocol in PROTOCOLS {
+        // These two run the code of users. `tests/cli/programs/` tries them.
+        if ["program", "servers"].contains(&protocol.spec.name) {
+            continue;
+        }
+
+        let name = format!("deep/{}", protocol.spec.name);
+        let scenario = shipped::scenario(&name, &[]);
+        let outcome = registry::run(&scenario, scenario.seed, &mut ());
+        assert_passes(&name, &outcome);
+
+        let line = format!("{name}\t{}", outcome.digest);
+        assert!(pinned.lines().any(|pinned| pinned == line), "{line}");
+    }
 }
 
 #[test]

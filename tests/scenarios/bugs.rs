@@ -30,6 +30,7 @@ fn scenarios_of(protocol: &str) -> Vec<(String, Scenario)> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn forgotten_vote_is_detected_within_200_seeds() {
     let scenario = shipped::scenario("canary/raft-forgets-vote", &[]);
     let outcome = registry::run(&scenario, scenario.seed, &mut ());
@@ -62,6 +63,7 @@ fn forgotten_vote_is_detected_within_200_seeds() {
 /// Each canary fails with its own seed, and with another seed below 200. Without its bug, 20 seeds
 /// pass.
 #[test]
+#[ignore = "slow tier"]
 fn disk_fault_canaries_fail_within_200_seeds() {
     for name in [
         "amnesia",
@@ -182,16 +184,19 @@ fn count_detections(
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn each_raft_bug_is_detected_by_its_scenario() {
     count_detections("raft", raft::BUGS, 4, 0..0);
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn each_paxos_bug_is_detected_by_its_scenario() {
     count_detections("paxos", paxos::BUGS, 4, 0..0);
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn each_multi_paxos_bug_is_detected_by_its_scenario() {
     count_detections("multi-paxos", multi_paxos::BUGS, 4, 0..0);
 }

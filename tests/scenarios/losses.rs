@@ -16,6 +16,7 @@ use crate::tables::losses::{SEEDS, measure, page, read_committed_rows, unmet_exp
 const FEW_SEEDS: u64 = 3;
 
 #[test]
+#[ignore = "slow tier"]
 fn every_cell_meets_its_expectations_with_few_seeds() {
     let found = unmet_expectations(&measure(FEW_SEEDS));
     assert!(found.is_empty(), "{}", found.join("\n"));
@@ -23,6 +24,7 @@ fn every_cell_meets_its_expectations_with_few_seeds() {
 
 /// A short sweep observes everything that the scenarios declare as `sometimes`.
 #[test]
+#[ignore = "slow tier"]
 fn sometimes_conditions_occur_within_10_seeds() {
     const SOON: u64 = 10;
     for scenario in FAULTS.iter().flat_map(|fault| column(fault, &[])) {

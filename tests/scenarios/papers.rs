@@ -44,6 +44,7 @@ fn committed_table_has_a_row_for_each_scenario() {
 
 /// With few seeds the tolerance is wide, but a wrong timer or a lost vote still exceeds it.
 #[test]
+#[ignore = "slow tier"]
 fn election_times_match_published_numbers() {
     for election in elections::all()
         .iter()

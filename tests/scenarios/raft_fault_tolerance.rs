@@ -29,6 +29,7 @@ fn scenarios_with_faults() -> Vec<(String, Scenario)> {
 
 /// Every run is valid and makes progress, and the fault takes effect in most runs.
 #[test]
+#[ignore = "slow tier"]
 fn raft_tolerates_each_fault_alone() {
     for (name, scenario) in scenarios_with_faults() {
         assert_eq!(

@@ -1,9 +1,11 @@
 //! A temporary folder in which a test runs `atropos`, and the exit code and output of the command.
 
-use std::fs;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::{env, fs};
 
 pub const ATROPOS: &str = env!("CARGO_BIN_EXE_atropos");
 
@@ -27,9 +29,36 @@ pub fn create_command(program: &str) -> Command {
         command.env_remove(variable);
     }
 
+    static PATH: LazyLock<Option<OsString>> = LazyLock::new(prefer_real_python);
+    if let Some(path) = &*PATH {
+        command.env("PATH", path);
+    }
+
     #[cfg(unix)]
     super::signals::restore_default_signals(&mut command);
     command
+}
+
+/// Returns `PATH` with the folder of the Python interpreter in front, unless `PATH` has that folder.
+///
+/// Version managers such as pyenv start Python through a script, which doubles the time of the tests of programs.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the variable only selects how Python is found"
+)]
+fn prefer_real_python() -> Option<OsString> {
+    let mut python = Command::new("python3");
+    python.args(["-c", "import sys; print(sys.executable)"]);
+    let printed = String::from_utf8(python.output().ok()?.stdout).ok()?;
+    let home = Path::new(printed.trim_end()).parent()?;
+
+    let mut folders: Vec<PathBuf> = env::split_paths(&env::var_os("PATH")?).collect();
+    if folders.iter().any(|folder| folder == home) {
+        return None;
+    }
+
+    folders.insert(0, home.to_owned());
+    env::join_paths(folders).ok()
 }
 
 /// A temporary folder for one test, deleted on drop.

@@ -4,9 +4,12 @@
 //! with the first differing line and the command that updates the file. They write a file only with
 //! `ATROPOS_BLESS=1`. All paths start at the root of the repository.
 
+use std::ffi::OsStr;
 use std::fs;
+use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
+use super::folder::ATROPOS;
 use super::root;
 
 /// Asserts that the file at `path` contains exactly `text`.
@@ -37,13 +40,29 @@ pub fn assert_current(comparison: Result<(), String>) {
 
     // A test runs on a thread with its name, unless all tests share the main thread.
     let thread = std::thread::current();
-    let test = thread.name().filter(|name| *name != "main").unwrap_or("");
+    let filter = match thread.name() {
+        None | Some("main") => String::new(),
+        Some(test) => format!(" -- --include-ignored --exact {test}"),
+    };
     let program = env!("CARGO_CRATE_NAME");
+    let command = find_test_command();
 
     panic!(
         "{difference}\nIf the change is intended, run this command and review the diff:\n  \
-         ATROPOS_BLESS=1 cargo test --test {program} {test}"
+         ATROPOS_BLESS=1 cargo {command} --test {program}{filter}"
     );
+}
+
+/// The command of Cargo that has built this test. Another command would build everything again.
+fn find_test_command() -> &'static str {
+    let profile = Path::new(ATROPOS).parent().and_then(Path::file_name);
+
+    match profile.and_then(OsStr::to_str) {
+        Some("quick-test") => "quick-test",
+        Some("edit-test") => "edit-test",
+        Some("release") => "test --release",
+        _ => "test",
+    }
 }
 
 /// The treatment of a file that is out of date.

@@ -506,6 +506,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn causal_memory_check_agrees_with_brute_force() {
         let mut g = Gen::from_size_and_seed(100, 1);
         let mut violations = 0;
@@ -559,6 +560,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn sessions_with_a_witness_are_causally_consistent() {
         let mut g = Gen::from_size_and_seed(100, 2);
         let mut explained = 0;

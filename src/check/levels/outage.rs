@@ -198,6 +198,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow tier"]
     fn longest_service_outage_is_found() {
         thread_local!(static SEEN: Cell<[u32; 4]> = const { Cell::new([0; 4]) });
         fn longest_outage_matches_brute_force(numbers: Vec<u8>) -> bool {

@@ -115,6 +115,7 @@ fn all_models_agree_with_brute_force_on_many_histories() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn mistakes_in_brute_force_checker_are_detected() {
     let mut g = Gen::from_size_and_seed(100, 1);
     for model in ModelName::ALL {
@@ -201,6 +202,7 @@ fn search_agrees_with_brute_force(
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn register_searches_agree_with_brute_force() {
     let mut valid = 0;
     let mut invalid = 0;
@@ -224,6 +226,7 @@ fn register_searches_agree_with_brute_force() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn wrong_register_models_are_detected() {
     let smalls = generate_register_histories(6_000, 2);
     let disagree = |change: &dyn Fn(&mut Specification, &mut Vec<HistoryOperation>)| {
@@ -273,6 +276,7 @@ fn wrong_register_models_are_detected() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn planted_search_bugs_are_detected() {
     let mut smalls = generate_register_histories(20_000, 1);
 

@@ -67,6 +67,7 @@ fn online_check_finds_first_register_violation() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn online_verdict_equals_verdict_on_whole_history() {
     fn has_same_verdict<M: Model>(model: &M, small: &SmallHistory) -> bool {
         let expected = check_whole_history(&CheckInput::new(&small.history, model).unwrap());
@@ -192,6 +193,7 @@ fn generate_overlapping_operations(operations: i64) -> History {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn memory_depends_only_on_open_operations() {
     let register = Register::default();
     let mut check = Online::new(&register);

@@ -147,6 +147,7 @@ fn compare_checkers_with_brute_force(cases: u64) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn fast_checkers_agree_with_brute_force() {
     compare_checkers_with_brute_force(15_000);
 }
@@ -158,6 +159,7 @@ fn fast_checkers_agree_with_brute_force_on_many_histories() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn register_checkers_and_search_have_the_same_report() {
     let mut g = Gen::from_size_and_seed(100, 1);
     let [mut invalid, mut chained] = [0; 2];
@@ -201,6 +203,7 @@ fn register_checkers_and_search_have_the_same_report() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn fast_checkers_and_search_find_the_same_violation() {
     let mut g = Gen::from_size_and_seed(100, 1);
     for (model, algorithm) in [
@@ -398,6 +401,7 @@ fn find_violation_by_bisection(
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn violation_search_agrees_with_bisection() {
     let mut g = Gen::from_size_and_seed(100, 1);
     for container in CONTAINERS {

@@ -101,6 +101,7 @@ fn count_explanation_search_steps(model: ModelName, g: &mut Gen) -> ([u64; 2], u
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn explanation_cost_is_limited() {
     let mut g = Gen::from_size_and_seed(100, 1);
     let mut searched = 0;

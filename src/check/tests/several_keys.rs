@@ -134,6 +134,7 @@ fn compare_checker_with_brute_force(cases: u64) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn verdicts_on_several_keys_match_brute_force() {
     compare_checker_with_brute_force(5_000);
 }

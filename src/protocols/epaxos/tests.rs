@@ -347,6 +347,7 @@ fn run_random_schedule(mut config: Config, seed: u64) -> Option<&'static str> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn random_schedules_are_safe_and_finish() {
     for nodes in [1, 2, 3, 4, 5, 6, 7, 9] {
         for seed in 0..500 {

@@ -69,6 +69,7 @@ fn check_with_budget(
 
 /// The oracle is brute force on the small history.
 #[test]
+#[ignore = "slow tier"]
 fn correct_transactions_and_budgets_flip_no_verdict() {
     let mut searched = 0;
     let mut undecided = 0;
@@ -124,6 +125,7 @@ fn append(first: &History, second: &History) -> History {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn fractured_read_is_found_among_20000_transactions() {
     let random = &mut create_random(1);
     let correct = run_on_other_keys(create_workload(RwRegister, 20_000, 2_000), random);

@@ -202,6 +202,7 @@ fn has_step(steps: &Value, is_read: bool, key: &Value, version: &Value) -> bool 
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn verdicts_equal_brute_force_on_20000_histories() {
     let (valid, searched) = compare_with_brute_force(0..20_000, 6);
     println!("valid: {valid:?}, refuted by the search: {searched}");
@@ -218,7 +219,7 @@ fn verdicts_equal_brute_force_on_20000_histories() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "takes a while"]
 fn verdicts_equal_brute_force_on_longer_histories() {
     println!("{:?}", compare_with_brute_force(20_000..70_000, 8));
 }
@@ -289,7 +290,7 @@ fn databases_have_exactly_their_levels() {
 }
 
 #[test]
-#[ignore = "slow"]
+#[ignore = "takes a while"]
 fn search_proves_long_histories_of_registers() {
     for (clients, keys) in [(10, 5), (10, 100), (50, 100)] {
         assert_engines_keep_their_levels(30_000, clients, keys, &[TransactionModel::RwRegister]);

@@ -98,6 +98,7 @@ fn operations(history: &History) -> Vec<HistoryOperation> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn knossos_and_atropos_agree_on_generated_histories() {
     let folder = Folder::new("knossos");
     let mut seen: BTreeMap<&str, [u32; 2]> = BTreeMap::new();

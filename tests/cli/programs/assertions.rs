@@ -60,6 +60,7 @@ fn failure_during_the_startup_is_a_violation() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shrink_keeps_the_fault_that_breaks_an_assertion() {
     let script = "if [ -e started ]; then ./assert always once true true false; fi; touch started";
     let faults = [
@@ -78,6 +79,7 @@ fn shrink_keeps_the_fault_that_breaks_an_assertion() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn sweep_needs_one_run_that_meets_each_assertion() {
     let coin = "$([ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] && echo true || echo false)";
 

@@ -244,6 +244,7 @@ fn own_scenario_file_is_not_replaced() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shrunk_scenario_runs_in_a_copy_of_its_folder() {
     let Some(folder) = create_folder() else {
         return;

@@ -29,6 +29,7 @@ fn find_replay_limit(out: &str, flag: &str) -> Option<f64> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn explanation_and_replay_reach_the_erasing_fault() {
     let Some(folder) = create_folder() else {
         return;

@@ -37,6 +37,7 @@ fn read_log(folder: &Folder) -> String {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn faults_fall_where_they_do_on_linux() {
     let Some(folder) = open_cases() else { return };
 
@@ -53,6 +54,7 @@ fn faults_fall_where_they_do_on_linux() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn correct_servers_survive_failed_syncs_and_stale_sockets() {
     let Some(folder) = open_cases() else { return };
 
@@ -227,6 +229,7 @@ fn close_does_not_end_the_accept_of_another_thread() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn crash_leaves_what_ext4_and_a_new_kernel_leave() {
     let Some(folder) = open_cases() else { return };
 

@@ -25,15 +25,17 @@ mod verdicts;
 mod workloads;
 
 use std::io::Write;
-use std::process::Command;
 
 use serde_json::Value;
 
-use crate::folder::{Ended, Folder};
+use crate::folder::{Ended, Folder, create_command};
 
 /// Returns false, and says so, if `interpreter` is missing.
 fn has_interpreter(interpreter: &str) -> bool {
-    let is_found = Command::new(interpreter).arg("--version").output().is_ok();
+    let is_found = create_command(interpreter)
+        .arg("--version")
+        .output()
+        .is_ok();
     if !is_found {
         // The test harness would hide the output of `eprintln!`.
         let test = std::thread::current().name().unwrap_or("a test").to_owned();

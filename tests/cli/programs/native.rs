@@ -97,6 +97,7 @@ fn static_executable_runs_also_as_position_independent_code() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn loop_without_calls_stops_at_the_same_place_in_each_run() {
     let folder = create_folder(&PROBE);
 
@@ -158,6 +159,7 @@ fn nothing_of_the_machine_reaches_the_program() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn what_cannot_be_simulated_is_a_usage_error_in_every_command() {
     let folder = create_folder(&PROBE);
     let cases = [
@@ -364,6 +366,7 @@ fn script_runs_with_its_interpreter() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn sweep_finds_a_race_and_shrink_says_so() {
     let folder = create_folder(&THREADS);
     let load = "--concurrency 8 --rate 20000 --time-limit 0.04";

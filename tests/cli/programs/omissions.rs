@@ -39,6 +39,7 @@ fn describe_failure(ended: &Ended) -> (String, String) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn garbage_is_a_violation_in_every_workload() {
     let Some(folder) = create_folder() else {
         return;
@@ -68,6 +69,7 @@ fn garbage_is_a_violation_in_every_workload() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn read_of_a_text_is_a_garbage_read_at_every_level() {
     let Some(folder) = create_folder() else {
         return;

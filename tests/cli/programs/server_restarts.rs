@@ -54,6 +54,7 @@ fn supervisor_gives_up_on_a_server_that_never_starts() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn crash_restores_each_prefix_of_moves_and_links() {
     let servers = r#"
         file_system = 'strict'

@@ -59,6 +59,7 @@ fn list_unpromised_faults(servers: &str) -> BTreeSet<&'static str> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn search_injects_only_the_faults_of_the_contract() {
     assert_eq!(list_unpromised_faults(""), [].into());
     assert_eq!(
@@ -191,6 +192,7 @@ fn create_search() -> Folder {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn search_finds_the_setting_that_loses_writes() {
     let folder = create_search();
     folder
@@ -209,6 +211,7 @@ fn search_finds_the_setting_that_loses_writes() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn search_finds_an_answer_just_before_its_sync() {
     let late = "--set servers.variables.mode=late-sync";
     create_search()
@@ -219,6 +222,7 @@ fn search_finds_an_answer_just_before_its_sync() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn shrink_keeps_only_the_crash_at_its_moment() {
     let faults = [
         describe_fault("pause", "target = 0; every = '90ms'; for = '5ms'"),
@@ -372,6 +376,7 @@ fn later_commands_hide_neither_the_blamed_crash_nor_the_log_of_the_server() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn finding_repeats_its_failure_in_any_folder() {
     let folder = create_lost_write();
     let report = parse_results(&folder.atropos("shrink test.toml --effort 5 --json").with(0));

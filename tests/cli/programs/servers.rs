@@ -121,6 +121,7 @@ pub(super) fn describe_fault(kind: &str, keys: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn random_calls_have_the_results_of_the_real_kernel() {
     compare_calls_with_kernel("40");
 }
@@ -315,6 +316,7 @@ fn shutdown_sends_sigterm_and_waits() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn only_a_dead_host_or_a_bad_disk_loses_writes() {
     let kill = CRASH.replace("crash", "kill");
     let kill_then_crash = kill.replace("100ms", "300ms") + &CRASH.replace("1s", "1100ms");

@@ -33,6 +33,7 @@ fn explain(folder: &Folder, code: i32, check: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn server_that_does_not_come_back_is_invalid_whatever_its_wrapper_does() {
     let Some(folder) = open_cases() else { return };
 
@@ -237,6 +238,7 @@ fn replaced_interpreter_of_a_client_is_named() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn failed_restart_quotes_the_damage() {
     let Some(folder) = open_cases() else { return };
     let script =
@@ -279,6 +281,7 @@ fn shutdown_waits_for_the_processes_behind_a_wrapper() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn server_that_ends_unasked_is_invalid() {
     let Some(folder) = open_cases() else { return };
 

@@ -71,6 +71,7 @@ fn recount_empty_run() -> Figures {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn recounts_agree_in_a_scenario_of_each_system() {
     let confirmed = audit_scenarios(13);
 
@@ -89,7 +90,7 @@ fn recounts_agree_in_a_scenario_of_each_system() {
 }
 
 #[test]
-#[ignore = "runs 1,600 commands"]
+#[ignore = "takes 1,600 commands"]
 fn recounts_agree_in_200_drawn_scenarios() {
     let confirmed = audit_scenarios(200);
 

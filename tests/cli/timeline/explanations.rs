@@ -29,6 +29,7 @@ pub(super) fn assert_contains_in_order(text: &str, parts: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn first_bug_of_each_protocol_has_an_exact_explanation() {
     let count = check_explanations("first-planted", 1);
     assert!(count > 6, "{count}");

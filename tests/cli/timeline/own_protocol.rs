@@ -381,6 +381,7 @@ fn texts_of_users_are_neither_markup_nor_line_breaks() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn page_of_a_long_run_contains_the_failure() {
     let (outcome, timeline) = record(
         &create_registry(),

@@ -123,12 +123,13 @@ fn check_md1_wait(requests: u64) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn node_with_service_time_is_an_md1_queue() {
     check_md1_wait(400_000);
 }
 
 #[test]
-#[ignore = "slow: millions of requests"]
+#[ignore = "takes millions of requests"]
 fn node_is_an_md1_queue_over_3_million_requests() {
     check_md1_wait(3_000_000);
 }

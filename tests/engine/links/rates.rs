@@ -70,7 +70,7 @@ fn link_faults_match_configured_rates() {
 }
 
 #[test]
-#[ignore = "sends a million messages"]
+#[ignore = "takes a million messages"]
 fn link_faults_match_configured_rates_over_a_million_messages() {
     check_rates(1_000_000);
 }
@@ -130,7 +130,7 @@ fn throughput_equals_bandwidth_at_any_latency() {
 }
 
 #[test]
-#[ignore = "sends a million messages"]
+#[ignore = "takes a million messages"]
 fn throughput_equals_bandwidth_over_a_million_messages() {
     check_throughput(1_000_000);
 }
@@ -176,7 +176,7 @@ fn burst_loss_matches_configured_rate() {
 }
 
 #[test]
-#[ignore = "sends a million messages"]
+#[ignore = "takes a million messages"]
 fn burst_loss_matches_configured_rate_over_a_million_messages() {
     check_burst_loss(1_000_000);
 }

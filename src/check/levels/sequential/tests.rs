@@ -466,6 +466,7 @@ fn compare_with_brute_force(cases: u64) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn sequential_check_agrees_with_brute_force() {
     compare_with_brute_force(3_000);
 }
@@ -505,6 +506,7 @@ fn comparison_with_brute_force_detects_planted_bugs() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn linearizable_histories_are_sequentially_consistent() {
     let mut g = Gen::from_size_and_seed(100, 1);
     let mut linearizable = 0;
@@ -844,6 +846,7 @@ fn replace_result_with_older_value(mut history: History) -> Option<History> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn order_search_needs_few_steps_for_unique_values() {
     for (clients, keys, writes) in [(5, 1, 2), (5, 10, 2), (10, 3, 4), (10, 1_000, 3), (2, 2, 2)] {
         let store = LaggingStore {
@@ -913,6 +916,7 @@ fn overlap_operations(history: &History, seed: u64) -> History {
 
 /// The oracle is the complete search.
 #[test]
+#[ignore = "slow tier"]
 fn timed_order_is_found_only_in_valid_histories() {
     let specification = create_register_specification();
     let has_timed_order = |history: &History| {

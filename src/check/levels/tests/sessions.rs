@@ -436,6 +436,7 @@ fn verdicts_ignore_the_timing_of_sessions() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn session_checks_match_the_definitions() {
     check_property(
         2_000,
@@ -490,6 +491,7 @@ fn read_that_contradicts_many_reads_has_one_example() {
 
 /// Adds random reads to the chains, and changes the versions of some reads.
 #[test]
+#[ignore = "slow tier"]
 fn variants_of_chains_match_the_definitions() {
     let mut g = Gen::from_size_and_seed(100, 1);
     let mut below = |limit: usize| (u32::arbitrary(&mut g) >> 8) as usize % limit;

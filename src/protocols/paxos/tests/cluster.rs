@@ -135,6 +135,7 @@ fn nodes_agree_on_one_decision() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn random_runs_find_planted_bugs() {
     for bug in [
         Bug::PromiseNotPersisted,
