@@ -215,7 +215,7 @@ impl Scenario {
         }
         alone
             .edit_table(Table::Clients, &|table| {
-                table.insert_setting("count", SettingValue::Count(0))
+                table.insert_setting("count", SettingValue::Count(0));
             })
             .expect("no clients are valid");
 

@@ -53,7 +53,7 @@ impl Scenario {
             nodes: self.nodes,
             network: self.network.clone(),
             disk: self.disk.clone(),
-            clock: self.clock.clone(),
+            clock: self.clock,
             clients: self.clients.clone(),
             faults: self.faults.as_slice().into(),
         };

@@ -175,7 +175,7 @@ pub(super) fn end_workload_with_faults(of_seed: &mut Scenario) {
 
     of_seed
         .edit_table(Table::Clients, &|table| {
-            table.insert_setting("until", SettingValue::Duration(until))
+            table.insert_setting("until", SettingValue::Duration(until));
         })
         .expect("the clients may end earlier");
 }
