@@ -27,6 +27,9 @@ pub(super) fn check_isolation(
     check.search_steps = find_search_steps(scenario);
     check.total = workload.initial_balance.map(|each| i64::from(each) * keys);
     check.allows_negative_balances = workload.initial_balance == Some(0);
+    if let Some(each) = workload.initial_balance {
+        check.initial = i64::from(each).into();
+    }
 
     let found = expect_valid_history(search_within_limits(watcher, |limits| {
         check_transactions_within(&outcome.history, &check, limits)

@@ -6,7 +6,7 @@ use crate::base::keys::choices;
 use crate::history::{Completion, Focus, Value};
 
 choices! {
-    /// The type of an anomaly, with Elle's name. The names for `bank` and `long-fork` are Jepsen's.
+    /// The type of an anomaly, with Elle's name. Those of `bank` and `long-fork` follow Jepsen.
     #[derive(PartialOrd, Ord, Hash)]
     #[non_exhaustive]
     pub enum AnomalyType {
@@ -70,6 +70,8 @@ choices! {
         WrongTotal = "wrong-total",
         /// A read returned a negative balance.
         NegativeValue = "negative-value",
+        /// The balances of a read do not follow from the transfers before and during it.
+        WrongBalance = "wrong-balance",
     }
 }
 
@@ -104,14 +106,17 @@ impl AnomalyType {
             | A::GNonadjacentItemRealtime
             | A::LongFork
             | A::WrongTotal
-            | A::NegativeValue => &[Isolation::RepeatableRead, Isolation::Snapshot],
+            | A::NegativeValue
+            | A::WrongBalance => &[Isolation::RepeatableRead, Isolation::Snapshot],
         }
     }
 
     fn order(self) -> ClientOrder {
         if (AnomalyType::G0Process..=AnomalyType::G2ItemProcess).contains(&self) {
             ClientOrder::Process
-        } else if (AnomalyType::G0Realtime..=AnomalyType::CyclicVersions).contains(&self) {
+        } else if (AnomalyType::G0Realtime..=AnomalyType::CyclicVersions).contains(&self)
+            || self == AnomalyType::WrongBalance
+        {
             ClientOrder::RealTime
         } else {
             ClientOrder::None
@@ -305,6 +310,13 @@ pub(super) enum Evidence {
     Balance(Value),
     /// The reader. If `expected` is a guess, also the reader that it comes from.
     Total { found: i128, expected: i128 },
+    /// The reader. Without the initial balances, also the reader that `expected` starts from. `open`
+    /// counts the transfers that the read may show or not.
+    Transfers {
+        found: i128,
+        expected: i128,
+        open: u64,
+    },
 }
 
 impl Evidence {
@@ -332,7 +344,8 @@ impl Evidence {
             | Evidence::EveryOrder { .. }
             | Evidence::Fork(_)
             | Evidence::UnexpectedAccount
-            | Evidence::Total { .. } => Vec::new(),
+            | Evidence::Total { .. }
+            | Evidence::Transfers { .. } => Vec::new(),
         }
     }
 }

@@ -1,22 +1,23 @@
 //! Checks Jepsen's `bank`: transfers keep the sum of all balances, so each read must return it.
 //!
-//! The check does not match reads with transfers. It misses a stale read, and a transfer that is
-//! lost as a whole.
+//! The sum misses a stale read, and a transfer that is lost or repeated as a whole. At the levels in
+//! real time, `ledger` finds these.
 
 use std::collections::BTreeSet;
 
 use super::anomaly::Evidence;
 use super::findings::Findings;
 use super::input::Transactions;
+use super::ledger::match_reads_with_transfers;
 use super::{AnomalyType, Certainty, IsolationCheck, IsolationReport};
 use crate::check::ReadEvidence;
 use crate::history::{Completion, HistoryError, Value, shorten_text, suggest_valid_names};
 
 /// A successful read.
-struct Balances {
-    transaction: u32,
+pub(super) struct Balances {
+    pub(super) transaction: u32,
     /// Each account with its balance, which is a number or nil.
-    accounts: Vec<(Value, Value)>,
+    pub(super) accounts: Vec<(Value, Value)>,
 }
 
 impl Balances {
@@ -81,8 +82,12 @@ pub(super) fn check_bank(
         sum: guessed_total.unwrap_or(check.total.unwrap_or(0).into()),
         source: guess.map(|read| read.transaction),
     };
+
+    let mut sound_reads = Vec::new();
     for read in &reads {
-        check_read(read, &accounts, total, check, &mut findings);
+        if check_read(read, &accounts, total, check, &mut findings) {
+            sound_reads.push(read);
+        }
     }
 
     let results = reads.iter().map(|_| true);
@@ -98,6 +103,16 @@ pub(super) fn check_bank(
     } else {
         Certainty::PartialModel
     };
+
+    let asks_for_real_time =
+        check.checks_all_levels || AnomalyType::WrongBalance.violates(check.level);
+    if asks_for_real_time && transactions.has_real_time && !is_guess_unfounded {
+        let initial = match check.initial {
+            Value::Int(balance) => Some(balance),
+            _ => None,
+        };
+        match_reads_with_transfers(transactions, &sound_reads, initial, &mut findings);
+    }
 
     Ok(IsolationReport {
         guessed_total,
@@ -166,14 +181,14 @@ fn parse_balances(transactions: &Transactions, transaction: u32) -> Result<Balan
     })
 }
 
-/// As in Jepsen, a read has at most one anomaly.
+/// As in Jepsen, a read has at most one anomaly. Returns true if it has none.
 fn check_read(
     read: &Balances,
     accounts: &BTreeSet<Value>,
     total: Total,
     check: &IsolationCheck,
     findings: &mut Findings,
-) {
+) -> bool {
     let mut report = |kind, account: Option<&Value>, evidence| {
         findings.add(kind, &[read.transaction], || (account.cloned(), evidence));
     };
@@ -206,5 +221,9 @@ fn check_read(
             Some(account),
             Evidence::Balance(balance.clone()),
         );
+    } else {
+        return true;
     }
+
+    false
 }

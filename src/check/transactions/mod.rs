@@ -13,8 +13,8 @@
 //! 4. Where the order of versions is open, `search` looks for an order without such a cycle.
 //!    In a hard history, `inference` first finds the orders that need no guess.
 //!
-//! `bank` and `long_fork` check only the invariants of their workloads. No model has predicate
-//! reads, so the check cannot find phantoms.
+//! `bank` with its `ledger`, and `long_fork`, check only the invariants of their workloads. No model
+//! has predicate reads, so the check cannot find phantoms.
 
 mod anomaly;
 mod bank;
@@ -25,6 +25,7 @@ mod findings;
 mod graph;
 mod inference;
 mod input;
+mod ledger;
 mod level;
 mod lists;
 mod long_fork;

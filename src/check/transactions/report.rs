@@ -45,6 +45,7 @@ pub struct IsolationCheck {
     /// For `bank`, true if a balance may be negative.
     pub allows_negative_balances: bool,
     /// For registers, the value of each key before its first write. A map has a value for each key.
+    /// For `bank`, a number is the first balance of each account.
     pub initial: Value,
 }
 

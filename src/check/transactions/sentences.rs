@@ -2,6 +2,7 @@
 
 use super::anomaly::Evidence;
 use super::{Anomaly, Dependency, DependencyType, ReportedTransaction, TransactionModel};
+use crate::base::pluralize;
 use crate::history::{Value, shorten_text};
 
 impl ReportedTransaction {
@@ -231,6 +232,25 @@ impl Anomaly {
             ),
             Evidence::Total { found, expected } => {
                 format!("{first} read balances that add up to {found} instead of {expected}")
+            }
+            Evidence::Transfers {
+                found,
+                expected,
+                open,
+            } => {
+                let mut text = format!(
+                    "{first} read {found} as the balance of {key}, but the completed transfers give {expected}"
+                );
+                if self.roles.len() > 1 {
+                    text += &format!(", starting from the first read, {second}");
+                }
+                if *open > 0 {
+                    let transfers = pluralize(*open, "transfer", "transfers");
+                    text += &format!(
+                        ". No choice among {transfers} with an open outcome explains all its balances"
+                    );
+                }
+                text
             }
         }
     }

@@ -295,6 +295,13 @@ const EXAMPLES: &[(TransactionModel, &str, &str, &str)] = &[
         "negative-value",
         "T1 read -1 as the balance of account 1",
     ),
+    (
+        Bank,
+        "0 ok read [5 0]; 0 ok transfer {:from 0 :to 1 :amount 2}; 0 ok read [5 0]",
+        "wrong-balance",
+        "T3 read 5 as the balance of account 0, but the completed transfers give 3, starting from \
+         the first read, T1",
+    ),
 ];
 
 #[test]

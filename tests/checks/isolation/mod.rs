@@ -1,5 +1,6 @@
 //! The checker of transactions.
 
+mod bank;
 mod brute_force;
 mod budgets;
 mod database;
