@@ -93,14 +93,21 @@ impl AnomalyKind {
         doc: "A watch omits a change, but has a later one.",
         is_eventual: false,
     };
+    pub(crate) const STALE_REVISION: AnomalyKind = AnomalyKind {
+        rank: Self::SKIPPED_EVENT.rank + 1,
+        name: "stale-revision",
+        doc: "A put has a lower revision than one that a client knew before the put began.",
+        is_eventual: false,
+    };
 
     /// The kinds that [`WorkloadAnomaly`] lacks.
-    pub(crate) const FURTHER: [AnomalyKind; 5] = [
+    pub(crate) const FURTHER: [AnomalyKind; 6] = [
         Self::GARBAGE_READ,
         Self::FAILED_TEST,
         Self::INCONSISTENT_REVISIONS,
         Self::UNORDERED_EVENTS,
         Self::SKIPPED_EVENT,
+        Self::STALE_REVISION,
     ];
 }
 

@@ -1,5 +1,6 @@
 //! Checks the watches of one key against the guarantees of etcd: ordered, unique, reliable and
-//! resumable (etcd.io, "etcd API guarantees", section "Watch APIs").
+//! resumable (etcd.io, "etcd API guarantees", section "Watch APIs"). Puts are durable, and their
+//! revisions follow real time (section "KV APIs").
 //!
 //! A `put` returns `[revision, value]`. A `watch` has the last revision that its client has seen,
 //! and returns such pairs. Revisions may have gaps, because other keys use some.
@@ -25,7 +26,7 @@ struct Watch<'a> {
     changes: Vec<(i64, &'a Value)>,
 }
 
-/// Each entry has the first event that shows it.
+/// Each entry has an event that shows it: in `by_revision`, the earliest one.
 #[derive(Default)]
 struct Changes<'a> {
     by_revision: BTreeMap<i64, (&'a Value, usize)>,
@@ -63,6 +64,7 @@ pub(super) fn check(
         watches.push(watch);
     }
 
+    known.check_real_time(&writes, &mut findings);
     for watch in &watches {
         watch.check_sequence(&known, &mut findings);
         watch.check_end(&known, &mut findings);
@@ -89,8 +91,11 @@ impl<'a> Changes<'a> {
     fn add(&mut self, (revision, value): (i64, &'a Value), event: usize, findings: &mut Findings) {
         let kind = AnomalyKind::INCONSISTENT_REVISIONS;
 
-        let (other, earlier) = *self.by_revision.entry(revision).or_insert((value, event));
-        if other != value {
+        let entry = self.by_revision.entry(revision).or_insert((value, event));
+        let (other, earlier) = *entry;
+        if other == value {
+            entry.1 = earlier.min(event);
+        } else {
             findings.record(kind, value, &[earlier, event], || {
                 let [other, value] = [other, value].map(Value::to_short_text);
                 format!("the revision {revision} has the values {other} and {value}")
@@ -103,6 +108,31 @@ impl<'a> Changes<'a> {
                 let value = value.to_short_text();
                 format!("the value {value} has the revisions {other} and {revision}")
             });
+        }
+    }
+
+    fn check_real_time(&self, writes: &Writes<'a>, findings: &mut Findings) {
+        // Of all higher revisions, the one that a client knew first, after its event.
+        let mut first_higher: Option<(usize, i64)> = None;
+
+        for (&revision, &(value, event)) in self.by_revision.iter().rev() {
+            if let Some((earlier, higher)) = first_higher
+                && writes
+                    .find_write(value)
+                    .is_some_and(|put| earlier < put.invoked)
+            {
+                findings.record(AnomalyKind::STALE_REVISION, value, &[earlier, event], || {
+                    let value = value.to_short_text();
+                    format!(
+                        "the put of {value} has the revision {revision}, but it began after a client \
+                         had got the revision {higher}"
+                    )
+                });
+            }
+
+            if first_higher.is_none_or(|(earlier, _)| event < earlier) {
+                first_higher = Some((event, revision));
+            }
         }
     }
 

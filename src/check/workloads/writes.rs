@@ -36,6 +36,10 @@ impl<'a> Writes<'a> {
         })
     }
 
+    pub(super) fn find_write(&self, element: &'a Value) -> Option<&'a HistoryOperation> {
+        self.by_element.get(&element).copied()
+    }
+
     /// A client has received `element` in the event `event`.
     pub(super) fn check_origin(&self, element: &Value, event: usize, findings: &mut Findings) {
         let (function, text) = (self.function, || element.to_short_text());

@@ -336,7 +336,7 @@ impl MaelstromClient {
         self.invoke(operation, ctx);
     }
 
-    /// A queue or a watch is read until nothing is left.
+    /// A queue is read until nothing is left.
     fn repeat_final_read(&mut self, has_succeeded: bool, has_progress: bool, ctx: &mut Context) {
         if !has_succeeded && self.pool.borrow().has_time_for_final_read(ctx.now()) {
             self.phase = Phase::Recovery;
@@ -351,6 +351,28 @@ impl MaelstromClient {
             self.pool.borrow_mut().finished_clients += 1;
         } else {
             self.invoke_final_read(ctx);
+        }
+    }
+
+    /// A client of `watch` reads all changes a second time, but does not insist on it.
+    fn continue_final_watches(
+        &mut self,
+        has_succeeded: bool,
+        has_progress: bool,
+        ctx: &mut Context,
+    ) {
+        let mut pool = self.pool.borrow_mut();
+        let watcher = &mut pool.generator.watchers[ctx.id().index()];
+        let goes_on = has_progress || watcher.rewind(has_succeeded);
+        let is_in_second_pass = watcher.is_in_second_pass();
+        drop(pool);
+
+        if goes_on {
+            self.invoke_final_read(ctx);
+        } else if is_in_second_pass {
+            self.pool.borrow_mut().finished_clients += 1;
+        } else {
+            self.repeat_final_read(has_succeeded, false, ctx);
         }
     }
 
@@ -445,7 +467,7 @@ impl MaelstromClient {
             (Operation::Drain, Some(element)) => has_progress = !element.is_nil(),
             (Operation::Watch(_) | Operation::FinalWatch(_), Some(events)) => {
                 let generator = &mut self.pool.borrow_mut().generator;
-                has_progress = generator.follow_events(ctx.id(), events);
+                has_progress = generator.watchers[ctx.id().index()].advance(events);
             }
             (Operation::Poll, Some(polled)) => {
                 let before = self.consumer.positions.clone();
@@ -505,7 +527,10 @@ impl MaelstromClient {
         drop(pool);
 
         match operation {
-            Operation::FinalRead | Operation::Drain | Operation::FinalWatch(_) => {
+            Operation::FinalWatch(_) => {
+                self.continue_final_watches(kind == Kind::Ok, has_progress, ctx);
+            }
+            Operation::FinalRead | Operation::Drain => {
                 self.repeat_final_read(kind == Kind::Ok, has_progress, ctx);
             }
             _ if is_final => self.continue_final_polls(has_progress, ctx),

@@ -2,6 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
+use super::watcher::Watcher;
 use crate::base::{ClientId, Draw};
 use crate::check::workloads::FINAL_READ;
 use crate::history::{Function, Map, Value};
@@ -58,7 +59,7 @@ pub(super) enum Operation {
     /// A dequeue after the recovery.
     Drain,
     Put(i64),
-    /// Each has the last revision that the client has seen.
+    /// Each has the revision after which it begins.
     Watch(i64),
     FinalWatch(i64),
     RunTest,
@@ -223,8 +224,8 @@ pub(super) struct Generator {
     /// In `lin-kv`, each group has an entry. Otherwise, these are the keys that all clients use.
     keys: Vec<ActiveKey>,
     next_key: i64,
-    /// In `watch`, the last revision that each client has seen.
-    revisions: Vec<i64>,
+    /// In `watch`, the position of each client.
+    pub(super) watchers: Vec<Watcher>,
 }
 
 #[derive(Default)]
@@ -249,7 +250,7 @@ impl Generator {
             next_element: 0,
             keys: (0..count.into()).map(ActiveKey::new).collect(),
             next_key: count.into(),
-            revisions: vec![0; clients as usize],
+            watchers: vec![Watcher::default(); clients as usize],
         }
     }
 
@@ -277,7 +278,7 @@ impl Generator {
             Workload::Bank => self.draw_transfer(draws),
             Workload::Queue if is_read => Operation::Dequeue,
             Workload::Queue => Operation::Enqueue(self.take_element()),
-            Workload::Watch if is_read => Operation::Watch(self.revisions[client.index()]),
+            Workload::Watch if is_read => Operation::Watch(self.watchers[client.index()].after),
             Workload::Watch => Operation::Put(self.take_element()),
             _ if is_read => Operation::Read,
             Workload::Broadcast => Operation::Broadcast(self.take_element()),
@@ -291,27 +292,9 @@ impl Generator {
     pub(super) fn create_final_read(&self, client: ClientId) -> Operation {
         match self.config.workload {
             MaelstromWorkload::Queue => Operation::Drain,
-            MaelstromWorkload::Watch => Operation::FinalWatch(self.revisions[client.index()]),
+            MaelstromWorkload::Watch => Operation::FinalWatch(self.watchers[client.index()].after),
             _ => Operation::FinalRead,
         }
-    }
-
-    /// `events` is the result of a watch. Returns true if it has a new revision.
-    pub(super) fn follow_events(&mut self, client: ClientId, events: &Value) -> bool {
-        let read_revision = |event: &Value| match event.as_pair()? {
-            (Value::Int(revision), _) => Some(*revision),
-            _ => None,
-        };
-        let last = events
-            .elements_of_list()
-            .iter()
-            .filter_map(read_revision)
-            .max();
-
-        let seen = &mut self.revisions[client.index()];
-        let before = *seen;
-        *seen = before.max(last.unwrap_or(before));
-        *seen > before
     }
 
     pub(super) fn count_unknown_outcome(&mut self, operation: &Operation) {

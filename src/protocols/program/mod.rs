@@ -4,7 +4,7 @@
 //!   addresses. `storm` limits their number.
 //! * `services` and `neighbours` have what Maelstrom offers to nodes.
 //! * `client` runs the operations of `generator`, and `responses` interprets their results. A
-//!   client of `kafka` also has the state of `consumer`.
+//!   client of `kafka` also has the state of `consumer`, and one of `watch` that of `watcher`.
 //! * `monitor` keeps stderr, and reports a program that fails, with its `stderr_tail`. `stdout`
 //!   notices a missing flush.
 //!
@@ -29,5 +29,6 @@ mod services;
 pub(super) mod stderr_tail;
 pub(super) mod stdout;
 mod storm;
+mod watcher;
 
 pub(super) use protocol::PROTOCOL;

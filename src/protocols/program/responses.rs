@@ -283,6 +283,8 @@ fn read_result(
         (Operation::Transaction(_), _) => reject("a list"),
 
         (Operation::ReadAccounts(accounts), _) => read_balances(*accounts, &value),
+        // The check would take a list for a whole drain of Jepsen.
+        (Operation::Drain, Value::List(_)) => reject("one element or null"),
         (Operation::Put(written), Value::Int(_)) => {
             Answer::Ok(Value::new_pair(value, Value::Int(*written)))
         }

@@ -55,3 +55,43 @@ fn final_watch_must_reach_the_last_known_change() {
         );
     }
 }
+
+#[test]
+fn revisions_follow_real_time() {
+    for (puts, expected) in [
+        ("0 put 1 -> [5,1]; 1 put 2 -> [9,2]", "valid"),
+        ("0 put 1 -> [9,1]; 1 put 2 -> [5,2]", "stale-revision"),
+        ("1 invoke put 2; 0 put 1 -> [9,1]; 1 ok put [5,2]", "valid"),
+        // A watch shows the higher revision while its put is still open.
+        (
+            "0 invoke put 1; 2 watch 5 -> [[9,1]]; 1 put 2 -> [5,2]; 0 ok put [9,1]",
+            "stale-revision",
+        ),
+        (
+            "0 put 1 -> [9,1]; 1 put 2 -> info; 2 watch 0 -> [[5,2],[9,1]]",
+            "stale-revision",
+        ),
+        // A put with an unknown outcome may take effect at any later time.
+        (
+            "1 put 2 -> info; 0 put 1 -> [5,1]; 2 watch 0 -> [[5,1],[9,2]]",
+            "valid",
+        ),
+    ] {
+        let found = judge("watch", &format!("{puts}; 3 final-watch 9 -> []"));
+        assert_eq!(found, expected, "{puts}");
+    }
+}
+
+#[test]
+fn second_pass_must_have_all_changes_again() {
+    for (pass, expected) in [
+        ("0 -> [[2,7],[3,8],[5,9]]", "valid"),
+        ("0 -> fail; 1 final-watch 4 -> [[5,9]]", "valid"),
+        ("0 -> []", "lost"),
+        ("0 -> [[2,7],[3,8]]; 1 final-watch 3 -> []", "lost"),
+        ("0 -> [[5,9]]", "skipped-event"),
+    ] {
+        let found = judge("watch", &format!("{PUTS}; {END}; 1 final-watch {pass}"));
+        assert_eq!(found, expected, "{pass}");
+    }
+}
