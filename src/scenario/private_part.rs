@@ -1,6 +1,6 @@
 //! The part of a scenario that can grow. [`Scenario`] is exhaustive, so it gets no new field.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::edition::EditionChange;
 use super::search::draws::Draws;
@@ -85,7 +85,8 @@ impl PartialEq for FileWithoutEdition {
 
 impl Default for PrivatePart {
     fn default() -> Self {
-        PrivatePart {
+        // The decoder asks for it with each default of a key, and its own defaults are texts to parse.
+        static DEFAULT: LazyLock<PrivatePart> = LazyLock::new(|| PrivatePart {
             edition: 1,
             edition_changes: Vec::new(),
             file_without_edition: FileWithoutEdition(None),
@@ -107,7 +108,9 @@ impl Default for PrivatePart {
             max_down_of_swarm: None,
             declared: Declarations::default(),
             twin_length: None,
-        }
+        });
+
+        DEFAULT.clone()
     }
 }
 

@@ -33,7 +33,7 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
     let mut short = String::with_capacity(text.len().min(MAX_LINE_CHARACTERS));
     let mut rest = text;
     while short.len() <= 4 * MAX_LINE_CHARACTERS
-        && let Some(start) = rest.find(|c: char| c.is_ascii_digit())
+        && let Some(start) = find_digit(rest)
     {
         let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
         if digits >= MIN_HASH_DIGITS {
@@ -49,6 +49,11 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
     fit_text(&(short + rest), MAX_LINE_CHARACTERS)
 }
 
+/// A search of bytes, which is faster than one of characters. Each event of a timeline needs it.
+fn find_digit(text: &str) -> Option<usize> {
+    text.bytes().position(|byte| byte.is_ascii_digit())
+}
+
 /// Returns true if `text` contains `word`, and not only as a part of a longer name or number.
 pub(super) fn contains_word(text: &str, word: &str) -> bool {
     let is_inner = |c: char| c.is_alphanumeric() || ['_', '.'].contains(&c);
@@ -61,7 +66,7 @@ pub(super) fn contains_word(text: &str, word: &str) -> bool {
 pub(super) fn replace_hashes(text: &str, names: &HashNames) -> String {
     let mut replaced = String::with_capacity(text.len());
     let mut rest = text;
-    while let Some(start) = rest.find(|c: char| c.is_ascii_digit()) {
+    while let Some(start) = find_digit(rest) {
         let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
         let number = &rest[start..start + digits];
         let hash = number.parse().ok().filter(|_| digits >= MIN_NAMED_DIGITS);

@@ -18,6 +18,10 @@ struct Outline<'a> {
 /// Takes the excess from the longest fields, and from the middle of lists.
 pub(super) fn fit_text(text: &str, max_characters: usize) -> String {
     let short = fit_value(text, max_characters, 0);
+    if short.len() <= max_characters {
+        return short;
+    }
+
     match short.char_indices().nth(max_characters) {
         Some((end, _)) => format!("{}…", &short[..end]),
         None => short,

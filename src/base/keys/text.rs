@@ -95,7 +95,7 @@ fn convert_decimal_to_ns(number: &str, unit_ns: u64) -> Result<u64, String> {
     }
 
     let scale = 10u128.pow(fraction.len() as u32);
-    let fraction_ns = format!("0{fraction}").parse::<u128>().unwrap_or(0) * u128::from(unit_ns);
+    let fraction_ns = fraction.parse::<u128>().unwrap_or(0) * u128::from(unit_ns);
     if fraction_ns % scale != 0 {
         return Err(too_fine());
     }
