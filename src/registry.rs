@@ -9,7 +9,7 @@ use crate::check::{Model, ModelName, NamedModel, SelectedModel};
 use crate::protocols::FEATURES;
 use crate::run::{
     CHECKS, Ingredients, Outcome, ProtocolMistake, Watcher, allow_twins, find_declared_mistakes,
-    run_and_find_mistakes, unfold,
+    judge_failed_start, run_and_find_mistakes, unfold,
 };
 use crate::scenario::{Declarations, ProtocolSpec, Scenario, list_valid_names, sections};
 
@@ -114,6 +114,14 @@ impl Registry {
     /// # Panics
     /// The function panics if no protocol has the name `scenario.protocol`.
     pub fn run(&self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+        let run = |seed, watcher: &mut dyn Watcher| self.run_protocol(scenario, seed, watcher);
+
+        let mut outcome = run(seed, watcher);
+        judge_failed_start(scenario, &mut outcome, &run, watcher);
+        outcome
+    }
+
+    fn run_protocol(&self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         let name = &scenario.protocol;
         let is_selected = |protocol: &Protocol| protocol.spec.name == name;
         let Some(index) = self.protocols.iter().position(is_selected) else {

@@ -6,12 +6,14 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use super::Result;
-use super::results_folder::list_errors;
+use super::results_folder::{find_log_files, list_errors};
 use super::scenario_file::ReferencedFiles;
+use super::sha256::hash_with_sha256;
 use super::shrink::copy_referenced_files;
 use crate::base::keys::ProgramFile;
 use crate::guest::NodeLog;
 use crate::history::write_jsonl_with_errors;
+use crate::report::palette::is_invisible_control_character;
 use crate::report::{FileBatch, remove_old_files};
 use crate::run::Outcome;
 use crate::scenario::Scenario;
@@ -19,6 +21,7 @@ use crate::scenario::toml_strings::{replace_strings, unfold_strings};
 
 pub(super) const FOLDER: &str = "finding";
 const MAX_VERSION_LINES: usize = 6;
+const OWN_FILES: [&str; 3] = ["scenario.toml", "history.jsonl", "README.md"];
 
 pub(super) struct Finding<'a> {
     pub(super) scenario: &'a Scenario,
@@ -27,20 +30,27 @@ pub(super) struct Finding<'a> {
     pub(super) files: &'a ReferencedFiles,
     pub(super) run: &'a Outcome,
     pub(super) explanation: &'a [String],
+    /// The executables and scripts that have run.
+    pub(super) started_files: &'a BTreeSet<PathBuf>,
+}
+
+/// The copies of the programs of a scenario.
+#[derive(Default)]
+struct Copies {
+    /// The source of each copy, by its path in the finding.
+    sources: BTreeMap<String, PathBuf>,
+    /// The path of each copied program in the finding, by its path in the scenario.
+    programs: BTreeMap<String, String>,
 }
 
 impl Finding<'_> {
     pub(super) fn save(&self, folder: &Path) -> Result<()> {
         let mut batch = FileBatch::new(folder)?;
-        let programs = self.copy_programs(&mut batch)?;
+        let copies = self.copy_programs(&mut batch)?;
 
         let text = replace_strings(self.text, &mut |string| {
-            let is_program =
-                ProgramFile::KEYS.contains(&string.key.as_str()) && !is_installed(&string.value);
-            let file = Path::new(&string.value)
-                .file_name()
-                .filter(|_| is_program)?;
-            Some(file.to_string_lossy().into_owned())
+            let copy = copies.programs.get(&string.value).cloned();
+            copy.filter(|_| ProgramFile::KEYS.contains(&string.key.as_str()))
         });
         let text = copy_referenced_files(&text, self.scenario, self.files, &mut batch)?;
         let text = unfold_strings(&text);
@@ -52,7 +62,7 @@ impl Finding<'_> {
             write_jsonl_with_errors(history, &errors, out)
         })?;
 
-        let page = self.describe(programs.keys());
+        let page = self.describe(&copies);
         batch.write("README.md", |out| out.write_all(page.as_bytes()))?;
 
         let mut logs = BTreeSet::new();
@@ -63,12 +73,11 @@ impl Finding<'_> {
         batch.save_files()?;
 
         // An earlier search may have ended with more clients.
-        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-        let mut old = Vec::from_iter(entries.filter_map(|one| one.file_name().into_string().ok()));
-        old.retain(|name| name.ends_with(".log") && !logs.contains(name));
+        let mut old = find_log_files(folder);
+        old.retain(|name| !logs.contains(name));
         remove_old_files(folder, &old, &[])?;
 
-        for (name, source) in programs {
+        for (name, source) in copies.sources {
             // Without its mode, a script still runs, and an executable gets a clear error.
             let mode = fs::metadata(source).map(|file| file.permissions());
             let _ = mode.and_then(|mode| fs::set_permissions(folder.join(name), mode));
@@ -76,34 +85,18 @@ impl Finding<'_> {
         Ok(())
     }
 
-    /// Returns the name of each copy with its source.
-    fn copy_programs(&self, batch: &mut FileBatch) -> Result<BTreeMap<String, PathBuf>> {
-        let mut sources = BTreeMap::new();
-        for file in self.scenario.list_program_files() {
-            if is_installed(&file.name) {
-                continue;
-            }
+    fn copy_programs(&self, batch: &mut FileBatch) -> Result<Copies> {
+        let copies = Copies::plan(self.scenario);
 
-            let program = PathBuf::from(file.path);
-            let home = program.with_file_name("");
-
-            for source in list_with_imports(program) {
-                let name = source
-                    .strip_prefix(&home)
-                    .expect("imports lie beside their program");
-                sources.insert(name.to_string_lossy().into_owned(), source);
-            }
-        }
-
-        for (name, source) in &sources {
+        for (name, source) in &copies.sources {
             let package = batch.folder().join(name).with_file_name("");
             fs::create_dir_all(package).map_err(|error| batch.create_file_error(name, error))?;
             batch.write(name, |out| out.write_all(&fs::read(source)?))?;
         }
-        Ok(sources)
+        Ok(copies)
     }
 
-    fn describe<'n>(&self, programs: impl Iterator<Item = &'n String>) -> String {
+    fn describe(&self, copies: &Copies) -> String {
         let Finding { run, scenario, .. } = self;
         let violation = run.violation().map(|check| {
             // The explanation has the further lines.
@@ -111,7 +104,10 @@ impl Finding<'_> {
             format!("{}: {}", check.name, detail.unwrap_or_default())
         });
 
-        let programs = Vec::from_iter(programs.map(String::as_str));
+        let programs = copies.sources.iter();
+        let programs = Vec::from_iter(programs.filter_map(|(name, path)| format_hash(name, path)));
+        let installed = self.list_hashes_of_installed_files(copies);
+
         let mut versions = vec![format!("atropos {}", env!("CARGO_PKG_VERSION"))];
         versions.extend(self.list_lines_with_versions());
 
@@ -131,18 +127,32 @@ impl Finding<'_> {
              `atropos sweep scenario.toml --seeds 0..100`. The scenario expects its failure. Without \
              that, it can have too few operations for the verdict `valid`, and then ends as \
              `unknown`.\n\n\
-             This folder has copies of these programs:\n\n\
+             ## Executables\n\n\
+             Each line has the SHA-256 of a file, as `sha256sum` prints it. This folder has copies of \
+             these programs:\n\n\
              {programs}\n\
+             These other executables and scripts have run:\n\n\
+             {installed}\n\
              ## Versions\n\n\
              These are the version of atropos, and any lines in which the servers name theirs:\n\n\
              {versions}\n\
              Add the version of the driver, and any other that is missing, before you hand this over.\n",
-            name = scenario.name,
+            name = escape_controls(&scenario.name),
             violation = quote_as_block(violation.as_deref().into_iter()),
             explanation = quote_as_block(self.explanation.iter().map(String::as_str)),
-            programs = quote_as_block(programs.into_iter()),
+            programs = quote_as_block(programs.iter().map(String::as_str)),
+            installed = quote_as_block(installed.iter().map(String::as_str)),
             versions = quote_as_block(versions.iter().map(String::as_str)),
         )
+    }
+
+    fn list_hashes_of_installed_files(&self, copies: &Copies) -> Vec<String> {
+        let resolve = |path: &PathBuf| fs::canonicalize(path).ok();
+        let copied = BTreeSet::from_iter(copies.sources.values().filter_map(resolve));
+        let started = BTreeSet::from_iter(self.started_files.iter().filter_map(resolve));
+
+        let format = |path: &PathBuf| format_hash(&path.to_string_lossy(), path);
+        started.difference(&copied).filter_map(format).collect()
     }
 
     fn list_lines_with_versions(&self) -> Vec<String> {
@@ -154,6 +164,65 @@ impl Finding<'_> {
         let lines = lines.filter(|line| has_version(line)).filter(is_new);
         lines.take(MAX_VERSION_LINES).map(str::to_owned).collect()
     }
+}
+
+impl Copies {
+    /// The files of one folder stay together. If one of their names is taken, they get a subfolder.
+    fn plan(scenario: &Scenario) -> Self {
+        let mut by_home: BTreeMap<PathBuf, Vec<ProgramFile>> = BTreeMap::new();
+        for file in scenario.list_program_files() {
+            if !is_installed(&file.name) {
+                let home = Path::new(&file.path).with_file_name("");
+                by_home.entry(home).or_default().push(file);
+            }
+        }
+
+        let mut copies = Copies::default();
+        for (number, files) in (1..).zip(by_home.into_values()) {
+            let sources = BTreeMap::from_iter(files.iter().flat_map(list_program_sources));
+            let folder = match sources.keys().any(|name| copies.is_taken(name)) {
+                true => format!("programs-{number}/"),
+                false => String::new(),
+            };
+
+            for (name, source) in sources {
+                copies.sources.insert(format!("{folder}{name}"), source);
+            }
+            for file in files {
+                let name = Path::new(&file.path).file_name().unwrap_or_default();
+                let copy = format!("{folder}{}", name.display());
+                copies.programs.insert(file.name, copy);
+            }
+        }
+        copies
+    }
+
+    /// A file and a package cannot share a name either.
+    fn is_taken(&self, name: &str) -> bool {
+        let mut taken = self.sources.keys().map(String::as_str).chain(OWN_FILES);
+        taken.any(|other| other.split('/').next() == name.split('/').next())
+    }
+}
+
+/// Returns a program and its imports, each with its path from the folder of the program.
+pub(super) fn list_program_sources(file: &ProgramFile) -> Vec<(String, PathBuf)> {
+    let program = PathBuf::from(&file.path);
+    let home = program.with_file_name("");
+
+    let add_name = |source: PathBuf| {
+        let name = source.strip_prefix(&home);
+        let name = name.expect("imports lie beside their program");
+        (name.to_string_lossy().into_owned(), source)
+    };
+    list_with_imports(program)
+        .into_iter()
+        .map(add_name)
+        .collect()
+}
+
+fn format_hash(name: &str, path: &Path) -> Option<String> {
+    let hash = fs::File::open(path).and_then(hash_with_sha256).ok()?;
+    Some(format!("{hash}  {name}"))
 }
 
 /// Servers name their version when they start, in no common form. Three short numbers suffice, as in
@@ -236,7 +305,20 @@ fn is_part_of_name(c: char) -> bool {
 
 /// Indented lines are a block of code, whatever characters they have.
 fn quote_as_block<'a>(lines: impl Iterator<Item = &'a str>) -> String {
-    lines.map(|line| format!("    {line}\n")).collect()
+    let lines = lines.flat_map(|text| text.split('\n'));
+    lines
+        .map(|line| format!("    {}\n", escape_controls(line)))
+        .collect()
+}
+
+/// People read the page in a terminal too.
+fn escape_controls(line: &str) -> String {
+    let escape = |c: char| match c {
+        '\t' => c.to_string(),
+        _ if c.is_control() || is_invisible_control_character(c) => c.escape_unicode().to_string(),
+        _ => c.to_string(),
+    };
+    line.chars().map(escape).collect()
 }
 
 #[cfg(test)]

@@ -8,13 +8,14 @@ use clap::Args;
 
 use super::run_options::RunOptions;
 use super::sweep::{
-    BaselineOptions, ScenarioSweep, StopReason, SweepPlan, SweepScenario, SweepTable,
-    has_short_report,
+    BaselineOptions, KnownFailures, ScenarioSweep, StopReason, SweepPlan, SweepScenario,
+    SweepTable, has_short_report,
 };
+use super::warnings::print_message;
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::base::pluralize;
 use crate::report::palette::{WARNING, style_text};
-use crate::sweep::{Record, ShardFile, ShardHeader};
+use crate::sweep::{Executables, Record, ShardFile, ShardHeader};
 
 /// Combine the shards of a sweep into the result that one machine would give
 #[derive(Debug, Args)]
@@ -33,6 +34,12 @@ pub(super) struct MergeArguments {
     /// Exit with 3 unless each kind of fault took effect in at least 5 % of the runs
     #[arg(long)]
     require_coverage: bool,
+    /// Let the failures that the shards have set aside with --known not change the exit code
+    #[arg(long)]
+    allow_known: bool,
+    /// Only warn if the shards ran different builds of a server, a client or another command
+    #[arg(long)]
+    allow_mixed_builds: bool,
     #[command(flatten)]
     baseline: BaselineOptions,
     /// Write results to DIR/SCENARIO/
@@ -53,6 +60,17 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
     session.exit_code = ExitCode::Success;
     let mut result = Ok(());
     let mut sweeps = read_shard_files(&paths)?;
+    for difference in sweeps
+        .iter()
+        .filter_map(|shards| describe_mixed_builds(shards))
+    {
+        if !args.allow_mixed_builds {
+            let remedy = "run the shards again with one build, or add `--allow-mixed-builds`";
+            return Err(format!("{difference}\n{remedy}").into());
+        }
+        print_message(&difference);
+    }
+
     if has_short_report(session) {
         sweeps.sort_by_key(|shards| !shards.iter().any(has_failure));
     }
@@ -83,6 +101,31 @@ pub(super) fn merge_shards(args: &MergeArguments, session: &mut CommandContext) 
     }
 
     result
+}
+
+fn describe_mixed_builds(shards: &[ShardFile]) -> Option<String> {
+    let mut all = Executables::default();
+
+    for shard in shards {
+        let own = &shard.executables;
+        if let Some(name) = own.find_changed() {
+            let (name, path) = (name.escape_debug(), &shard.path);
+            return Some(format!("`{name}` has changed while the shard `{path}` ran"));
+        }
+
+        if let Some(name) = own.find_difference(&all) {
+            let differs = |other: &&ShardFile| own.find_difference(&other.executables).is_some();
+            let files = format!(
+                "`{}` and `{}`",
+                shards.iter().find(differs)?.path,
+                shard.path
+            );
+            let name = name.escape_debug();
+            return Some(format!("{files} ran different builds of `{name}`"));
+        }
+        all.add_all(own);
+    }
+    None
 }
 
 fn has_failure(shard: &ShardFile) -> bool {
@@ -169,6 +212,7 @@ fn merge_shards_of_sweep(
     let mut plan = SweepPlan::new(&options, vec![subject], header.seeds, args.require_coverage);
     plan.has_several_scenarios = has_several_scenarios;
     plan.is_guided = header.is_guided;
+    plan.known = KnownFailures::new(&header.known, args.allow_known)?;
 
     let subject = &plan.scenarios[0];
     let current = ShardHeader::new(&plan, subject, header.shard, header.seeds);

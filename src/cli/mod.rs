@@ -36,6 +36,7 @@ mod run;
 mod run_options;
 mod scenario_file;
 mod scenario_test;
+mod sha256;
 mod shrink;
 mod sweep;
 #[cfg(test)]

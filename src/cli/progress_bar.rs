@@ -1,10 +1,19 @@
-//! The progress bar of long commands. It estimates nothing before the first result.
+//! The progress of long commands. A bar estimates nothing before the first result.
 
 use std::fmt::Write;
+use std::io::{self, IsTerminal, Write as _};
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::thread::{Builder, JoinHandle};
+use std::time::Duration;
 
 use indicatif::{
     HumanDuration, HumanFloatCount, ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle,
 };
+
+use crate::sweep::Stopwatch;
+
+/// A log has no bar, and gets a line now and then.
+const SECONDS_PER_LINE: u64 = 10;
 
 pub(super) fn create_progress_bar(count: Option<u64>, unit: &str, is_quiet: bool) -> ProgressBar {
     if is_quiet {
@@ -32,5 +41,50 @@ fn write_rate(state: &ProgressState, line: &mut dyn Write) {
 fn write_time_left(state: &ProgressState, line: &mut dyn Write) {
     if state.pos() > 0 {
         let _ = write!(line, "  {:#} left", HumanDuration(state.eta()));
+    }
+}
+
+/// Shows a text on stderr from a thread of its own, because one event of a server can take many
+/// seconds. The text disappears with this value.
+pub(super) struct StatusLine(Option<(Sender<()>, JoinHandle<()>)>);
+
+impl StatusLine {
+    /// `watch` has started with the command. Only if `is_logged` does a file or a pipe get lines.
+    pub(super) fn show(
+        watch: Stopwatch,
+        is_logged: bool,
+        describe: impl Fn() -> String + Send + 'static,
+    ) -> Self {
+        let is_terminal = io::stderr().is_terminal();
+        if !is_terminal && !is_logged {
+            return StatusLine(None);
+        }
+
+        let period = Duration::from_secs(if is_terminal { 1 } else { SECONDS_PER_LINE });
+        let (sender, end) = mpsc::channel();
+
+        let show = move || {
+            let spinner = ProgressBar::new_spinner();
+            while end.recv_timeout(period) == Err(RecvTimeoutError::Timeout) {
+                let line = format!("after {:.0} s: {}", watch.elapsed_seconds(), describe());
+                match is_terminal {
+                    true => spinner.set_message(line),
+                    false => drop(writeln!(io::stderr(), "{line}")),
+                }
+            }
+            spinner.finish_and_clear();
+        };
+
+        let thread = Builder::new().name("progress".to_owned()).spawn(show);
+        StatusLine(thread.ok().map(|thread| (sender, thread)))
+    }
+}
+
+impl Drop for StatusLine {
+    fn drop(&mut self) {
+        if let Some((sender, thread)) = self.0.take() {
+            drop(sender);
+            let _ = thread.join();
+        }
     }
 }

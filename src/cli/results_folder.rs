@@ -1,6 +1,6 @@
 //! The folder `results/<scenario>/<seed>/` contains the files of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -32,9 +32,12 @@ pub(super) const TRAIL: &str = "trail.bin";
 const SCENARIO: &str = "scenario.toml";
 /// The folder for the logs of a run that could not be simulated.
 const REFUSED: &str = "refused";
+/// The folder for the logs of a run that the user has interrupted.
+pub(super) const INTERRUPTED: &str = "interrupted";
 pub(super) const TRACE: &str = "trace.jsonl";
 pub(super) const TIMELINE: &str = "timeline.html";
 pub(super) const SHARDS: &str = "shards";
+pub(super) const JOURNAL_EXTENSION: &str = "journal";
 
 /// If earlier results are from a protocol that this program lacks, new results get a separate
 /// folder.
@@ -62,13 +65,27 @@ pub(super) fn prepare_results_folder(
         }
     }
 
-    report::remove_abandoned_files(&folder);
-    report::remove_abandoned_files(&folder.join(SHARDS));
+    for tables in [folder.clone(), folder.join(SHARDS)] {
+        let removed = report::list_and_remove_abandoned_files(&tables);
+
+        // A journal has the rows of its sweep.
+        if !removed.is_empty() && list_journals(&tables).is_empty() && !session.quiet {
+            let (names, tables) = (removed.join(", "), tables.display());
+            let note = format!("removed what a killed command has left in {tables}: {names}");
+            let _ = writeln!(session.err, "note: {note}");
+        }
+    }
 
     for (_, run) in list_run_folders(&folder) {
         report::remove_abandoned_files(&run);
     }
     folder
+}
+
+pub(super) fn list_journals(folder: &Path) -> BTreeSet<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    let is_journal = |path: &PathBuf| path.extension().is_some_and(|end| end == JOURNAL_EXTENSION);
+    entries.map(|one| one.path()).filter(is_journal).collect()
 }
 
 /// Returns the protocol of the sweep in `folder`, or else that of one of its runs.
@@ -136,6 +153,9 @@ pub(super) fn publish_results(
         part += 1;
     }
 
+    let earlier_settings = &read_summary(part)["settings"];
+    let has_other_settings = !earlier_settings.is_null() && *earlier_settings != new["settings"];
+
     let mut replaced = 0;
     let mut lost = Vec::new();
     while replaces_all && path(table, replaced).exists() {
@@ -179,6 +199,8 @@ pub(super) fn publish_results(
             "replaced the results of {}",
             pluralize(lost.join(" and "), "seed", "seeds")
         ))
+    } else if has_other_settings {
+        Some("replaced results with other settings".to_owned())
     } else {
         None
     };
@@ -335,27 +357,36 @@ pub(super) fn read_earlier_run(folder: &Path, scenario: &Scenario) -> EarlierRun
     }
 }
 
+/// Returns true if the files replace those of another run. The timeline, the trace and the parts of
+/// latency that an earlier command has written for the same run stay.
 pub(super) fn save_run_results(
     dir: &Path,
     scenario: &Scenario,
     run: &FinishedRun,
-) -> Result<(), FileError> {
+) -> Result<bool, FileError> {
+    let earlier = read_earlier_run(dir, scenario);
+    let is_same_run =
+        earlier.note.is_none() && earlier.digest.as_ref() == Some(&run.results.digest);
+
     write_run_files(FileBatch::new(dir)?, scenario, run)?;
 
     let written = list_log_files(&run.outcome);
     let mut old_logs = find_log_files(dir);
     old_logs.retain(|old| written.iter().all(|(name, _)| name != old));
 
-    let mut outdated = vec![TRACE, TIMELINE];
-    outdated.extend(old_logs.iter().map(String::as_str));
+    let mut outdated = Vec::from_iter(old_logs.iter().map(String::as_str));
+    if !is_same_run {
+        outdated.extend([TRACE, TIMELINE]);
+    }
     if !scenario.varies_by_seed() {
         outdated.push(SCENARIO);
     }
-    if run.outcome.private().latency_parts.is_none() {
+    if !is_same_run && run.outcome.private().latency_parts.is_none() {
         outdated.push(LATENCY_PARTS);
     }
 
-    report::remove_old_files(dir, &outdated, &[RESULTS, HISTORY, OPERATIONS, TRAIL])
+    report::remove_old_files(dir, &outdated, &[RESULTS, HISTORY, OPERATIONS, TRAIL])?;
+    Ok(!is_same_run && (earlier.note.is_some() || earlier.digest.is_some()))
 }
 
 /// The files contain no wall-clock time, so two runs of a seed have identical files.
@@ -429,7 +460,11 @@ pub(super) fn save_timeline(folder: &Path, page: Option<&str>) -> Result<(), Fil
 
 /// Keeps the logs of a run that has ended the command with an error. Returns their folder.
 pub(super) fn save_logs_of_refusal(out: &Path, refusal: &Refusal) -> Result<PathBuf, FileError> {
-    let folder = out.join(&refusal.scenario).join(REFUSED);
+    save_logs(out.join(&refusal.scenario).join(REFUSED), &refusal.logs)
+}
+
+/// Replaces the logs in `folder`, and returns it. Each log is a name and a text.
+pub(super) fn save_logs(folder: PathBuf, logs: &[(String, String)]) -> Result<PathBuf, FileError> {
     let old = find_log_files(&folder);
     report::remove_old_files(
         &folder,
@@ -438,7 +473,7 @@ pub(super) fn save_logs_of_refusal(out: &Path, refusal: &Refusal) -> Result<Path
     )?;
 
     let mut batch = FileBatch::new(&folder)?;
-    for (name, text) in &refusal.logs {
+    for (name, text) in logs {
         batch.write(name, |file| file.write_all(text.as_bytes()))?;
     }
     batch.save_files().map(|()| folder)
@@ -468,7 +503,7 @@ pub(super) fn list_errors<'a>(
         .collect()
 }
 
-fn find_log_files(folder: &Path) -> Vec<String> {
+pub(super) fn find_log_files(folder: &Path) -> Vec<String> {
     let is_log = |name: &String| {
         let node = name
             .strip_prefix(['n', 'c'])

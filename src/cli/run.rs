@@ -1,17 +1,22 @@
 //! `atropos run`: runs a scenario with one seed or with a range of seeds.
 
+use std::path::Path;
+use std::sync::Arc;
+
 use clap::Args;
 
 use super::execution::{FinishedRun, Verification};
+use super::progress_bar::StatusLine;
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::{SweepPlan, SweepScenario, run_sweep};
 use super::warnings::report_warnings_of_run;
-use super::{CommandContext, Result, results_folder, scenario_file};
+use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::base::ForkedSeed;
 use crate::check::Verdict;
+use crate::report::palette::{WARNING, style_text};
 use crate::run::{Watcher, run_with_latency_parts};
 use crate::scenario::Scenario;
-use crate::sweep::RunFunction;
+use crate::sweep::{RunFunction, RunProgress, Stopwatch};
 
 /// Run a scenario, check the clients' histories and explain the result
 #[derive(Debug, Args)]
@@ -100,31 +105,56 @@ fn run_one_seed(
     };
 
     session.results = Some(options.out.clone());
-    let interrupt = &session.interrupt;
-    let mut run = FinishedRun::run_seed(
+    let watch = Stopwatch::start();
+    let is_logged = scenario.workload().cost.is_slow();
+
+    let progress = Arc::<RunProgress>::default();
+    let (shown, duration) = (Arc::clone(&progress), scenario.duration);
+    let status = (!session.quiet)
+        .then(|| StatusLine::show(watch, is_logged, move || shown.describe(duration)));
+
+    let run = FinishedRun::run_seed(
         runner,
         scenario,
         &seed,
         Verification::select(scenario, options.check_determinism, true),
-        interrupt,
-    )?;
+        &session.interrupt.with_progress(&progress),
+    );
+    drop(status);
+
+    let Ok(mut run) = run else {
+        return end_interrupted_run(&progress, &options.out, scenario, session);
+    };
     report_warnings_of_run(&run.outcome)?;
 
     session.exit_code = run.code;
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
     let folder = folder.join(seed.to_string());
-    let earlier = results_folder::read_earlier_run(&folder, scenario);
+    let mut earlier = results_folder::read_earlier_run(&folder, scenario);
+
+    if (earlier.digest.as_ref()).is_some_and(|digest| *digest != run.results.digest) {
+        let path = folder.join(results_folder::RESULTS);
+        let note = format!(
+            "{} is from a run with another digest and is replaced.",
+            path.display()
+        );
+        earlier.note.get_or_insert(note);
+    }
 
     // The results of a run that is not deterministic cannot be reproduced, and are not saved.
     let is_deterministic = run.mismatch.is_none();
     let mut saved = if is_deterministic {
-        results_folder::save_run_results(&folder, scenario, &run)
+        results_folder::save_run_results(&folder, scenario, &run).map(drop)
     } else {
         Ok(())
     };
 
     if is_deterministic && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
+        let describe = || "repeating the run for its timeline".to_owned();
+        let status = (!session.quiet).then(|| StatusLine::show(watch, is_logged, describe));
         run.add_timeline(scenario, session);
+        drop(status);
+
         saved = saved.and_then(|()| results_folder::save_timeline(&folder, run.page.as_deref()));
     }
 
@@ -142,4 +172,26 @@ fn run_one_seed(
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
+}
+
+/// Keeps the logs of the run, if it has some.
+fn end_interrupted_run(
+    progress: &RunProgress,
+    out: &Path,
+    scenario: &Scenario,
+    session: &mut CommandContext,
+) -> Result<()> {
+    // A refusal also ends a run in this way, and has its own folder.
+    let logs = progress.list_logs();
+    if logs.is_empty() || session.interrupt.find_error().is_some() {
+        return Err(CommandError::Interrupted);
+    }
+
+    let folder = out.join(&scenario.name).join(results_folder::INTERRUPTED);
+    let folder = results_folder::save_logs(folder, logs)?;
+
+    let (label, folder) = (style_text(WARNING, "interrupted:"), folder.display());
+    let _ = writeln!(session.err, "{label} the logs so far are in {folder}");
+    session.exit_code = ExitCode::Interrupted;
+    Ok(())
 }

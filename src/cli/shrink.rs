@@ -20,6 +20,7 @@ use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::base::keys::ProgramFile;
 use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
+use crate::guest::Inspection;
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
 use crate::run::{Outcome, TraceLine, Watcher};
@@ -87,7 +88,10 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let folder = results.join(format!("shrunk-{seed}"));
 
     let watch = Stopwatch::start();
-    let Some(outcome) = reproduce_failure(&scenario, &seed, &results, session)? else {
+    // Only the first run of a process executes the commands of `prepare`.
+    let (outcome, mut started_files) =
+        Inspection::list_started_files(|| reproduce_failure(&scenario, &seed, &results, session));
+    let Some(outcome) = outcome? else {
         session.exit_code = ExitCode::Mismatch;
         return Ok(());
     };
@@ -102,13 +106,17 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let shrunk = search_with_progress(args, (&scenario, &files), &outcome, watch, session)?;
     let small = read_variant(session.protocols, &scenario, &files, &shrunk.text)
         .map_err(CommandError::Scenario)?;
-    let run = run_guarded(
-        session.runner,
-        &small,
-        small.seed,
-        &mut (),
-        &Interrupt::default(),
-    )?;
+    let (run, files_of_run) = Inspection::list_started_files(|| {
+        run_guarded(
+            session.runner,
+            &small,
+            small.seed,
+            &mut (),
+            &Interrupt::default(),
+        )
+    });
+    let run = run?;
+    started_files.extend(files_of_run);
     report_mistakes(&run.mistakes)?;
     let (size, cost) = shrink::measure_run(&small, &run, shrunk.ablation.failing_seeds);
 
@@ -150,6 +158,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
             files: &files,
             run: &run,
             explanation: &explanation,
+            started_files: &started_files,
         };
         finding.save(&folder.join(finding::FOLDER))?;
     }

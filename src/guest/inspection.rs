@@ -1,14 +1,16 @@
 //! Looks into the native programs of a run, without changing the run.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::base::SimTime;
 
 thread_local! {
     static CURRENT: RefCell<Inspection> = RefCell::default();
     static FIRST_ERROR: RefCell<Option<io::Error>> = const { RefCell::new(None) };
+    static STARTED_FILES: RefCell<Option<BTreeSet<PathBuf>>> = const { RefCell::new(None) };
 }
 
 #[derive(Clone, Default)]
@@ -24,10 +26,30 @@ impl Inspection {
     /// error in copying files.
     pub(crate) fn apply<T>(self, run: impl FnOnce() -> T) -> (T, io::Result<()>) {
         let before = CURRENT.replace(self);
+        let earlier_error = FIRST_ERROR.take();
         let result = run();
 
         CURRENT.set(before);
-        (result, FIRST_ERROR.take().map_or(Ok(()), Err))
+        (
+            result,
+            FIRST_ERROR.replace(earlier_error).map_or(Ok(()), Err),
+        )
+    }
+
+    /// Also returns the executables and scripts that `run` starts on this thread.
+    pub(crate) fn list_started_files<T>(run: impl FnOnce() -> T) -> (T, BTreeSet<PathBuf>) {
+        let before = STARTED_FILES.replace(Some(BTreeSet::new()));
+        let result = run();
+
+        (result, STARTED_FILES.replace(before).unwrap_or_default())
+    }
+
+    pub(super) fn report_start(file: &Path) {
+        STARTED_FILES.with_borrow_mut(|files| {
+            if let Some(files) = files {
+                files.insert(file.to_owned());
+            }
+        });
     }
 
     pub(super) fn find_current() -> Self {

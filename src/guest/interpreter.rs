@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use super::child::{Launch, LaunchKind};
 use super::language::find_interpreter_in_first_line;
 use super::runners::{NODE, PYTHON, Runner};
-use super::{GuestFailure, Program, RunnerKind, native};
+use super::{GuestFailure, Inspection, Program, RunnerKind, native};
 use crate::base::keys::ProgramFile;
 
 struct Language {
@@ -61,6 +61,13 @@ pub(super) fn plan_launch(
         }
         RunnerKind::LockStep | RunnerKind::Wasm => plan_launch_without_runner(program, &path)?,
     };
+
+    // The native runner reports the interpreters that it follows.
+    Inspection::report_start(&path);
+    if kind != RunnerKind::Native {
+        let interpreter = find_command(&launch.command.get_program().to_string_lossy());
+        Inspection::report_start(interpreter.as_ref().unwrap_or(&path));
+    }
 
     if kind == RunnerKind::Python {
         launch.command.env("PYTHONHASHSEED", hash_seed.to_string());

@@ -190,11 +190,14 @@ const PARTIAL_SUFFIX: &str = ".partial";
 /// Removes `.partial` files that no running process has locked.
 #[doc(hidden)]
 pub fn remove_abandoned_files(folder: &Path) {
-    let Ok(entries) = fs::read_dir(folder) else {
-        return;
-    };
+    list_and_remove_abandoned_files(folder);
+}
 
-    for entry in entries.flatten() {
+/// Returns the sorted names of the removed files.
+pub(crate) fn list_and_remove_abandoned_files(folder: &Path) -> Vec<String> {
+    let mut removed = Vec::new();
+
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
         let name = entry.file_name();
         let number = name
             .to_str()
@@ -205,10 +208,14 @@ pub fn remove_abandoned_files(folder: &Path) {
             && entry.file_type().is_ok_and(|kind| kind.is_file())
             && let Ok(file) = File::options().write(true).open(entry.path())
             && FileExt::try_lock(&file).is_ok()
+            && fs::remove_file(entry.path()).is_ok()
         {
-            let _ = fs::remove_file(entry.path());
+            removed.push(name.to_string_lossy().into_owned());
         }
     }
+
+    removed.sort();
+    removed
 }
 
 /// If a file cannot be removed, the error also lists `saved`, the new files that were already

@@ -42,6 +42,7 @@ pub(crate) mod wrap;
 
 pub(crate) use brief::format_brief_summary;
 pub(crate) use figure_statistics::FigureStatistics;
+pub(crate) use files::list_and_remove_abandoned_files;
 pub use files::{
     FileBatch, FileError, PartialFileWriter, lock_folder, remove_abandoned_files, remove_old_files,
 };

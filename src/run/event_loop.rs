@@ -203,7 +203,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             return Some(RunEnd::Violation);
         }
 
-        if !observer.report_event(world.digest()) {
+        if !observer.report_event(world.digest(), world.now()) {
             let Some(limit) = observer.watcher.describe_reached_limit() else {
                 return Some(RunEnd::Stopped);
             };

@@ -23,7 +23,8 @@ pub(crate) enum Ingredient {
     Fault(Cow<'static, str>),
 }
 
-#[derive(Clone, Default, Debug)]
+/// Journals store this type.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub(crate) struct Ingredients {
     pub(crate) all: BTreeSet<Ingredient>,
     /// Each moment with a fault that had an effect there.

@@ -39,6 +39,7 @@ mod erased;
 mod event_loop;
 mod execution;
 mod extra_time;
+mod failed_start;
 mod fault_ends;
 #[cfg(test)]
 pub(crate) mod fault_model_tests;
@@ -81,6 +82,7 @@ pub(crate) use caveats::{CaveatTally, Caveats};
 pub use declare::{adjust_simulation, create_clients};
 #[doc(hidden)]
 pub use details::{MessageDetail, ProcessDetail, RecordDetail, RunDetail};
+pub(crate) use failed_start::judge_failed_start;
 pub use fault_occurrences::{FaultOccurrence, NodeFault};
 pub(crate) use health::{ENDLESS_ELECTIONS, IGNORED_COMMAND, allow_twins};
 pub(crate) use in_transit::MessagesInTransit;

@@ -242,9 +242,14 @@ impl<'w> RunLog<'w> {
 
     /// `digest` includes the completed event. Returns false if the watcher ends the run.
     #[inline(always)]
-    pub(super) fn report_event(&mut self, digest: Digest) -> bool {
+    pub(super) fn report_event(&mut self, digest: Digest, now: SimTime) -> bool {
         self.unreported_events.push(digest);
-        self.unreported_events.len() < self.events_per_call || self.report_remaining_events()
+        if self.unreported_events.len() < self.events_per_call {
+            return true;
+        }
+
+        self.watcher.on_time(now);
+        self.report_remaining_events()
     }
 
     /// Returns false if the watcher ends the run.

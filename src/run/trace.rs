@@ -76,6 +76,10 @@ pub trait Watcher {
         digests.iter().all(|digest| self.on_event(*digest))
     }
 
+    /// Precedes [`on_events`](Watcher::on_events), with the simulated time of the last event.
+    #[doc(hidden)]
+    fn on_time(&mut self, _now: SimTime) {}
+
     /// An event has occurred before the run, in the startup of real servers. If the function returns
     /// false, the startup ends.
     #[doc(hidden)]

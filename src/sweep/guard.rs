@@ -138,7 +138,13 @@ fn run_with_guard(
         work_left: WORK_OF_SHORT_RUN,
     };
 
+    if let Some(shown) = &interrupt.progress {
+        shown.begin_run();
+    }
     let result = catch_panic_with_mistakes(|| run(scenario, seed, &mut progress));
+    if let (Some(shown), Ok(outcome)) = (&interrupt.progress, &result) {
+        shown.keep_logs(outcome);
+    }
 
     let RunInterrupter {
         is_interrupted,
@@ -350,7 +356,17 @@ impl Watcher for RunInterrupter<'_> {
             && !self.memory.is_exhausted(self.events)
     }
 
+    fn on_time(&mut self, now: SimTime) {
+        if let Some(progress) = &self.interrupt.progress {
+            progress.set_time(now);
+        }
+    }
+
     fn on_hidden_event(&mut self) -> bool {
+        if let Some(progress) = &self.interrupt.progress {
+            progress.count_event_of_startup();
+        }
+
         self.look_for_interrupt(self.work_per_event);
         !self.is_interrupted && !self.memory.is_exhausted(self.events)
     }
@@ -370,6 +386,10 @@ impl Watcher for RunInterrupter<'_> {
     }
 
     fn on_check_step(&mut self) -> bool {
+        if let Some(progress) = &self.interrupt.progress {
+            progress.begin_checks();
+        }
+
         self.is_checking = true;
         self.look_for_interrupt(WORK_PER_CHECK_STEP);
         self.watcher.on_check_step()

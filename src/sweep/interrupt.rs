@@ -12,8 +12,8 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use super::Stopwatch;
 use super::watchdog::Watchdog;
+use super::{RunProgress, Stopwatch};
 
 /// The exit code after Ctrl-C is 128 + SIGINT, as in a shell.
 #[doc(hidden)]
@@ -31,6 +31,7 @@ pub struct Interrupt {
     /// A start, and the seconds after it.
     deadline: Option<(Stopwatch, f64)>,
     pub(super) watchdog: Option<Arc<Watchdog>>,
+    pub(super) progress: Option<Arc<RunProgress>>,
 }
 
 /// A run whose programs cannot be simulated.
@@ -150,6 +151,14 @@ impl Interrupt {
         Interrupt {
             watchdog: Some(watchdog.into()),
             ..self
+        }
+    }
+
+    /// Returns a clone whose runs report to `progress`. They must follow each other.
+    pub(crate) fn with_progress(&self, progress: &Arc<RunProgress>) -> Self {
+        Interrupt {
+            progress: Some(Arc::clone(progress)),
+            ..self.clone()
         }
     }
 

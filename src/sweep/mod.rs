@@ -23,6 +23,7 @@ mod block_cache;
 mod check;
 mod coverage;
 mod determinism;
+mod executables;
 mod failures;
 #[cfg(target_os = "linux")]
 mod frozen_thread;
@@ -35,6 +36,7 @@ mod pairs;
 mod pool;
 mod record;
 mod requirements;
+mod run_progress;
 mod seeds;
 mod shard;
 #[cfg(target_os = "linux")]
@@ -60,6 +62,7 @@ pub use coverage::{EventCoverage, FaultCoverage, is_expected_violation};
 pub(crate) use coverage::{FeatureUse, UnusedFeature};
 pub use determinism::{RunDifference, run_twice};
 pub(crate) use determinism::{has_exhausted_machine, run_twice_and_record_digests};
+pub(crate) use executables::{Executables, describe_version_of_file};
 #[doc(hidden)]
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
@@ -78,6 +81,7 @@ pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
 pub use pool::{Stopwatch, count_available_threads, in_order};
 pub use record::{Ending, Record};
 pub(crate) use requirements::RequirementCoverage;
+pub(crate) use run_progress::RunProgress;
 pub(crate) use seeds::{MAX_SEEDS, SeedRange, Shard};
 pub(crate) use shard::{ShardFile, ShardHeader, format_version};
 pub use statistics::Statistics;

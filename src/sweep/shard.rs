@@ -1,23 +1,25 @@
-//! A shard is saved in `results/<scenario>/shards/K-of-N.shard`. A shard file has five parts:
+//! A shard is saved in `results/<scenario>/shards/K-of-N.shard`. A shard file has six parts:
 //!
 //! 1. The file header describes the sweep. Each line of the header has a name and a value.
 //! 2. The table heading has the names of the columns.
 //! 3. The table has a row for each finished seed. In shard 0, a marked row for each regression seed
 //!    comes first.
 //! 4. If the sweep counts pairs, a marked line has the counts.
-//! 5. The last line has the number of unmarked rows and a checksum.
+//! 5. If the runs have started programs, a marked line has their hashes.
+//! 6. The last line has the number of unmarked rows and a checksum.
 
 use std::fs;
 use std::hash::Hasher;
 use std::path::Path;
 
 use super::pairs::PairCounts;
-use super::{PairCoverage, Record, SeedRange, Shard};
+use super::{Executables, PairCoverage, Record, SeedRange, Shard};
 use crate::base::{DIGEST_SCHEME, Digest, Seed};
 use crate::scenario::Scenario;
 
 const REGRESSION_MARK: &str = "regression ";
 const PAIRS_MARK: &str = "pairs ";
+const EXECUTABLES_MARK: &str = "executables ";
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ShardHeader {
@@ -29,6 +31,8 @@ pub(crate) struct ShardHeader {
     pub(crate) expectations: String,
     pub(crate) check_determinism: bool,
     pub(crate) is_guided: bool,
+    /// The kinds of failure that are set aside, in sorted order.
+    pub(crate) known: Vec<String>,
     pub(crate) seeds: SeedRange,
     pub(crate) shard: Shard,
 }
@@ -67,13 +71,17 @@ impl ShardHeader {
             add("guided", "true");
         }
 
+        for kind in &self.known {
+            add("known", kind);
+        }
+
         add("first", &self.seeds.seed(0).to_string());
         add("count", &self.seeds.count.to_string());
         add("shard", &self.shard.to_string());
         lines
     }
 
-    fn parse_header_lines(lines: &[&str]) -> Option<Self> {
+    pub(crate) fn parse_header_lines(lines: &[&str]) -> Option<Self> {
         let value = |name| list_header_values(lines, name).next();
         let Seed(first) = value("first")?.parse().ok()?;
         let count = value("count")?.parse().ok()?;
@@ -86,6 +94,7 @@ impl ShardHeader {
             expectations: value("expectations")?,
             check_determinism: value("check_determinism")? == "true",
             is_guided: value("guided").is_some(),
+            known: list_header_values(lines, "known").collect(),
             seeds: SeedRange { first, count },
             shard: value("shard")?.parse().ok()?,
         })
@@ -107,6 +116,8 @@ impl ShardHeader {
             Some("uses of --check-determinism")
         } else if self.is_guided != other.is_guided {
             Some("uses of --guided")
+        } else if self.known != other.known {
+            Some("uses of --known")
         } else if self.seeds != other.seeds {
             Some("ranges of seeds")
         } else if self.shard.of != other.shard.of {
@@ -141,6 +152,8 @@ pub(crate) struct ShardFile {
     pub(crate) regressions: Vec<Record>,
     pub(crate) expected_records: u64,
     pub(crate) pairs: Option<PairCounts>,
+    /// Empty in the shards of earlier releases.
+    pub(crate) executables: Executables,
 }
 
 impl ShardFile {
@@ -151,6 +164,11 @@ impl ShardFile {
     pub(crate) fn format_pairs(pairs: &PairCoverage) -> String {
         let counts = serde_json::to_string(&pairs.copy_counts());
         PAIRS_MARK.to_owned() + &counts.expect("the counts have only lists, texts and numbers")
+    }
+
+    pub(crate) fn format_executables(executables: &Executables) -> String {
+        let list = serde_json::to_string(executables);
+        EXECUTABLES_MARK.to_owned() + &list.expect("the list has only texts")
     }
 
     /// `checksum` covers all earlier lines, without their line breaks.
@@ -189,6 +207,9 @@ impl ShardFile {
         let parse_pairs = |json| PairCounts::parse(json).ok_or("its pairs are invalid");
         let pairs = lines.pairs.map(parse_pairs).transpose().map_err(damaged)?;
 
+        let executables = lines.executables.map(serde_json::from_str).transpose();
+        let executables = executables.map_err(|_| damaged("its executables are invalid"))?;
+
         // An incomplete shard has the first of its seeds.
         let own = seeds.select_seeds_of_shard(shard, header.is_guided);
         let expected_seeds = (0..own.count)
@@ -208,6 +229,7 @@ impl ShardFile {
             regressions,
             expected_records: own.count,
             pairs,
+            executables: executables.unwrap_or_default(),
         })
     }
 
@@ -223,6 +245,7 @@ struct ShardLines<'a> {
     regressions: Vec<&'a str>,
     rows: Vec<&'a str>,
     pairs: Option<&'a str>,
+    executables: Option<&'a str>,
     /// Completes each row of an earlier release.
     missing_cells: String,
 }
@@ -247,6 +270,7 @@ impl<'a> ShardLines<'a> {
             .map_while(|row| row.strip_prefix(REGRESSION_MARK))
             .collect();
         let mut rows = table[regressions.len()..].to_vec();
+        let executables = rows.pop_if(|line| line.starts_with(EXECUTABLES_MARK));
         let pairs = rows.pop_if(|line| line.starts_with(PAIRS_MARK));
 
         let mut digest = Digest::new();
@@ -262,6 +286,7 @@ impl<'a> ShardLines<'a> {
             regressions,
             rows,
             pairs: pairs.map(|line| &line[PAIRS_MARK.len()..]),
+            executables: executables.map(|line| &line[EXECUTABLES_MARK.len()..]),
             missing_cells,
         })
     }
@@ -319,6 +344,7 @@ mod tests {
                 expectations: word(3),
                 check_determinism: check,
                 is_guided: false,
+                known: vec![word(5)],
                 seeds: SeedRange {
                     first: seeds.0,
                     count: seeds.1,

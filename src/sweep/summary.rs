@@ -17,6 +17,9 @@ pub(crate) struct SweepSummary {
     pub(crate) verdict: String,
     pub(crate) panics: u64,
     pub(crate) failures: u64,
+    /// `None` without `--known`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) known_failures: Option<u64>,
     pub(crate) expected_failures: u64,
     pub(crate) mismatches: u64,
     pub(crate) sim_seconds: f64,

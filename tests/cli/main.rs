@@ -29,6 +29,7 @@ mod latency_tables;
 mod levels;
 mod limits;
 mod list;
+mod long_searches;
 mod measures;
 mod other_protocols;
 mod profiles;

@@ -311,7 +311,7 @@ fn replay_command_of_sweep_reproduces_failure() {
         .unwrap()
         .strip_prefix("replay   atropos ")
         .unwrap();
-    assert!(failure.contains(&format!("{replay}\n")), "{failure}");
+    assert_eq!(sweep.out.matches(replay).count(), 1, "{}", sweep.out);
 
     let again = folder.atropos(replay).with(1);
     assert!(
@@ -488,8 +488,8 @@ fn sweep_groups_identical_failures() {
         .collect();
     assert_eq!(row[row.len() - 2..], ["60", "0x0"], "{verbose}");
 
-    // The last line repeats the replay command.
-    assert_eq!(failures(&normal), 2, "{normal}");
+    // Only the last line has the replay command.
+    assert_eq!(failures(&normal), 1, "{normal}");
 
     let quiet = sweep("-q").out;
     assert!(

@@ -173,10 +173,7 @@ fn failed_sweep_begins_with_each_kind_once() {
     ] {
         let out = folder.atropos("sweep unmet.toml --seeds 0..3").with(1).out;
         let paragraphs: Vec<&str> = out.split("\n\n").collect();
-        let kind = format!(
-            "unexpected/unknown in {start} 0x0  unknown, not as expected\n  \
-             atropos replay unmet.toml --seed 0x0"
-        );
+        let kind = format!("unexpected/unknown in {start} 0x0  unknown, not as expected");
 
         assert_eq!(paragraphs[1], kind, "{out}");
         assert!(paragraphs[2].starts_with("unmet: raft, "), "{out}");
@@ -191,8 +188,7 @@ fn long_sweep_shows_a_failure_at_once() {
     let command = "sweep unmet.toml --seeds 0..100000000 --max-failures 3";
     assert_eq!(
         folder.atropos(command).with(1).err,
-        "found unexpected/unknown\n  seed 0x0  unknown, not as expected\n  \
-         atropos replay unmet.toml --seed 0x0\n\n"
+        "found unexpected/unknown in seed 0x0\n"
     );
 }
 

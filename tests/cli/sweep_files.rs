@@ -723,7 +723,7 @@ fn only_abandoned_partial_files_are_removed() {
     let partial: Vec<String> = folder
         .files("results")
         .into_iter()
-        .filter(|name| !expected.contains(name))
+        .filter(|name| !expected.contains(name) && name != "results/calm/sweep.journal")
         .collect();
     assert_eq!(
         partial.len(),

@@ -446,10 +446,10 @@ fn failed_sweep_reports_its_progress() {
         ended.out
     );
 
-    // The files are those of seed 0, the file that blocks seed 1, and the table.
+    // The files are those of seed 0, the file that blocks seed 1, the table and the journal.
     assert_eq!(
         folder.files("results/unmet").len(),
-        7,
+        8,
         "{:?}",
         folder.files("results/unmet")
     );
@@ -503,7 +503,11 @@ fn interrupted_sweep_saves_complete_rows() {
     );
     assert_eq!(
         folder.files("results"),
-        ["results/cut/sweep.csv", "results/cut/sweep.json"]
+        [
+            "results/cut/sweep.csv",
+            "results/cut/sweep.journal",
+            "results/cut/sweep.json"
+        ]
     );
 
     let table = folder.read("results/cut/sweep.csv");

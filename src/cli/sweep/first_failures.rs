@@ -17,36 +17,36 @@ pub(super) struct FirstFailure {
 }
 
 impl FirstFailure {
-    /// `seeds` and `regressions` count the failures of this kind.
-    pub(super) fn format_for_report(&self, seeds: u64, regressions: u64, width: usize) -> String {
-        let mut counts = Vec::new();
-        if seeds > 0 {
-            counts.push(pluralize(seeds, "seed", "seeds"));
-        }
-        if regressions > 0 {
-            counts.push(pluralize(
-                regressions,
-                "regression seed",
-                "regression seeds",
-            ));
-        }
-
+    /// `seeds` and `regressions` count the failures of this kind. The report ends with the command
+    /// `closing`, and shows it only there.
+    pub(super) fn format_for_report(
+        &self,
+        [seeds, regressions]: [u64; 2],
+        closing: Option<&str>,
+        width: usize,
+    ) -> String {
         let kind = style_text(BAD, shorten_kind_name(&self.kind));
-        let heading = wrap_text(&format!("{kind} in {}", counts.join(" and ")), width);
-        let mut text = format!("{heading}\n{}", self.format_reason_and_replay(width));
+        let counts = format_counts(seeds, regressions);
+        let heading = wrap_text(&format!("{kind} in {counts}"), width);
+        let mut text = format!("{heading}\n{}\n", self.format_reason(width));
 
+        if closing != Some(&self.replay) {
+            text += &format!("  {}\n", self.replay);
+        }
         if let Some(shrink) = &self.shrink {
             text += &format!("  {shrink}\n");
         }
         text + &self.difference
     }
 
-    pub(super) fn format_for_progress(&self, width: usize) -> String {
+    /// The report has the reason and the commands.
+    pub(super) fn format_for_progress(&self) -> String {
         let kind = style_text(BAD, shorten_kind_name(&self.kind));
-        format!("found {kind}\n{}\n", self.format_reason_and_replay(width))
+        let label = label_seed(self.is_regression);
+        format!("found {kind} in {label} {}", self.seed)
     }
 
-    fn format_reason_and_replay(&self, width: usize) -> String {
+    fn format_reason(&self, width: usize) -> String {
         let seed = format!("  {} {}  ", label_seed(self.is_regression), self.seed);
 
         let mut lines = self.reason.lines();
@@ -64,8 +64,24 @@ impl FirstFailure {
             reason += &format!("\n{}", wrap_last_column("    ", line, width));
         }
 
-        format!("{reason}\n  {}\n", self.replay)
+        reason
     }
+}
+
+pub(super) fn format_counts(seeds: u64, regressions: u64) -> String {
+    let mut counts = Vec::new();
+    if seeds > 0 {
+        counts.push(pluralize(seeds, "seed", "seeds"));
+    }
+    if regressions > 0 {
+        counts.push(pluralize(
+            regressions,
+            "regression seed",
+            "regression seeds",
+        ));
+    }
+
+    counts.join(" and ")
 }
 
 pub(super) fn label_seed(is_regression: bool) -> &'static str {

@@ -5,10 +5,14 @@ mod cost_changes;
 mod costs;
 mod counter_changes;
 mod first_failures;
+mod journal;
+mod known;
 mod progress;
+mod resume;
 mod table;
 
 pub(super) use baseline::{Baseline, BaselineOptions};
+pub(super) use known::KnownFailures;
 pub(super) use progress::{MIN_VALID, ScenarioSweep, StopReason, create_run_record};
 pub(super) use table::SweepTable;
 
@@ -19,7 +23,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use clap::Args;
 use indicatif::ProgressBar;
 
+use self::journal::RegressionRun;
+use self::resume::{RunAdditions, open_journals};
 use super::execution::{FinishedRun, Verification};
+use super::finding::list_program_sources;
 use super::progress_bar::create_progress_bar;
 use super::run_options::{MAX_SEEDS, RunOptions, SeedRange, Shard, parse_simulated_time};
 use super::warnings::{add_new_mistakes, fail_at_errors, print_warning, report_mistakes};
@@ -33,7 +40,7 @@ use crate::report::{FileBatch, FileError};
 use crate::run::Outcome;
 use crate::scenario::{ProtocolSpec, Scenario};
 use crate::sweep::{
-    Guide, Interrupted, MAX_HANGS, MAX_UNDELIVERED, RegressionSeed, Stopwatch,
+    Executables, Guide, Interrupted, MAX_HANGS, MAX_UNDELIVERED, Record, RegressionSeed, Stopwatch,
     count_available_threads, in_batches, keep_memory_between_runs,
 };
 
@@ -68,7 +75,17 @@ pub(super) struct SweepArguments {
     /// Run shard K of N, counted from 0; `atropos merge` combines the results
     #[arg(long, value_name = "K/N", conflicts_with_all = ["time", "max_failures", "require_coverage", "baseline"])]
     shard: Option<String>,
-    /// Stop after N failures
+    /// Continue a sweep that was killed or interrupted, if there is one, from its finished seeds
+    #[arg(long, conflicts_with = "guided")]
+    resume: bool,
+    /// Set aside the failures of a kind, as the report names it, and search for new ones. Can be
+    /// repeated
+    #[arg(long, value_name = "KIND")]
+    known: Vec<String>,
+    /// Let known failures not change the exit code
+    #[arg(long, requires = "known")]
+    allow_known: bool,
+    /// Stop after N failures that are not known
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     max_failures: Option<u16>,
     /// Exit with 3 unless each kind of fault took effect in at least 5 % of the runs.
@@ -116,6 +133,8 @@ pub(super) fn sweep_scenarios(args: &SweepArguments, session: &mut CommandContex
         max_failures: args.max_failures.map(u64::from),
         is_guided: args.guided,
         requires_regressions: args.regressions.is_some(),
+        resumes: args.resume,
+        known: KnownFailures::new(&args.known, args.allow_known)?,
         ..SweepPlan::new(&args.options, scenarios, seeds, args.require_coverage)
     };
 
@@ -210,6 +229,8 @@ pub(super) struct SweepPlan<'a> {
     pub(super) has_several_scenarios: bool,
     /// With the option `--regressions`, the sweep ends if it cannot write the regressions file.
     requires_regressions: bool,
+    resumes: bool,
+    pub(super) known: KnownFailures,
 }
 
 impl<'a> SweepPlan<'a> {
@@ -230,6 +251,8 @@ impl<'a> SweepPlan<'a> {
             require_coverage,
             is_guided: false,
             requires_regressions: false,
+            resumes: false,
+            known: KnownFailures::default(),
         }
     }
 }
@@ -244,6 +267,57 @@ pub(super) struct SweepScenario {
     /// It is `Some` only if `regressions` is `None`.
     pub(super) why_no_regressions: Option<&'static str>,
     pub(super) baseline: Option<Baseline>,
+}
+
+impl SweepScenario {
+    /// Returns the folder of the scenario's file.
+    fn find_home(&self) -> &Path {
+        Path::new(&self.named).parent().unwrap_or(Path::new(""))
+    }
+
+    /// Includes the scripts that the programs import.
+    fn hash_declared_programs(&self) -> Executables {
+        let mut executables = Executables::default();
+
+        for file in self.scenario.list_program_files() {
+            for (name, path) in list_program_sources(&file) {
+                let name = Path::new(".").join(&file.name).with_file_name(name);
+                executables.add_file(name.display().to_string(), &path);
+            }
+        }
+        executables
+    }
+}
+
+/// Counts the runs of all scenarios that can end a sweep early.
+#[derive(Default)]
+struct FailureTally {
+    /// Includes the `hangs`, but no known failure.
+    failed: u64,
+    hangs: usize,
+}
+
+impl FailureTally {
+    fn add_run(&mut self, record: &Record, plan: &SweepPlan) {
+        let is_new = record.ending.is_failure() && !plan.known.includes(record);
+        self.failed += u64::from(is_new || record.has_hung());
+        self.hangs += usize::from(record.has_hung());
+    }
+
+    fn check_limits(&self, plan: &SweepPlan) -> Result<(), SweepEarlyStop> {
+        let reason = if plan.max_failures.is_some_and(|max| self.failed >= max) {
+            StopReason::MaxFailures
+        } else if self.hangs >= MAX_HANGS {
+            StopReason::Hangs
+        } else {
+            return Ok(());
+        };
+
+        Err(SweepEarlyStop {
+            reason: Some(reason),
+            failure: None,
+        })
+    }
 }
 
 /// If the time limit ended the sweep, `reason` and `failure` are `None`.
@@ -269,18 +343,27 @@ impl<E: Into<CommandError>> From<E> for SweepEarlyStop {
 
 pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Result<()> {
     // If a regressions file is invalid, the sweep ends without writing any file.
-    let first = read_regression_seeds(plan)?;
+    let mut first = read_regression_seeds(plan)?;
 
     let count = plan.seeds.count * plan.scenarios.len() as u64;
     let mut sweeps = open_result_files(plan, session.verbose)
         .map_err(|error| describe_save_error(&error, 0, count, &["all"]))?;
+
+    let tally = open_journals(plan, &mut first, &mut sweeps, session)?;
 
     let known_count = plan.seconds.is_none().then_some(count);
     let bar = create_progress_bar(known_count, "seeds", session.quiet);
     let watch = Stopwatch::start();
     let guides = SweepGuides::new(plan);
 
-    let result = run_all_seeds(plan, &first, &guides, &mut sweeps, (&bar, watch), session);
+    let result = run_all_seeds(
+        plan,
+        &first,
+        &guides,
+        (&mut sweeps, tally),
+        (&bar, watch),
+        session,
+    );
     guides.describe_state_coverage(plan, &mut sweeps, session.protocols);
     bar.finish_and_clear();
 
@@ -535,10 +618,11 @@ fn run_all_seeds(
     plan: &SweepPlan,
     first: &[(usize, RegressionSeed)],
     guides: &SweepGuides,
-    sweeps: &mut [ScenarioSweep<'_>],
+    (sweeps, mut tally): (&mut [ScenarioSweep<'_>], FailureTally),
     (bar, watch): (&ProgressBar, Stopwatch),
     session: &mut CommandContext,
 ) -> Result<(), SweepEarlyStop> {
+    tally.check_limits(plan)?;
     session.interrupt = session.interrupt.with_deadline(watch, plan.seconds);
 
     let runner = session.runner;
@@ -551,14 +635,20 @@ fn run_all_seeds(
     let scenarios = plan.scenarios.iter();
     let fingerprints: Vec<_> = scenarios.map(|one| one.scenario.fingerprint()).collect();
 
+    let resumed = Vec::from_iter(sweeps.iter().map(|sweep| sweep.resumed.runs));
+    let is_resumed = |task: &SweepTask| {
+        task.regression.is_none() && task.seed.0 - plan.seeds.first < resumed[task.subject]
+    };
+
     let work = |index| {
         // The first run without a result ends the sweep, so the seeds in the table have no gap.
-        if index > 0 && interrupt.is_past_deadline() {
+        let task = SweepTask::from_index(index, plan, first);
+        if is_resumed(&task) || (index > 0 && interrupt.is_past_deadline()) {
             return Ok(None);
         }
 
-        let task = SweepTask::from_index(index, plan, first);
-        let scenario = &plan.scenarios[task.subject].scenario;
+        let subject = &plan.scenarios[task.subject];
+        let scenario = &subject.scenario;
         let seed = match task.regression {
             Some(regression) => regression.forked_seed(),
             None => guides
@@ -569,11 +659,15 @@ fn run_all_seeds(
         let is_first = task.seed == plan.seeds.seed(0);
         let verification = Verification::select(scenario, plan.options.check_determinism, is_first);
         let known = (scenario, fingerprints[task.subject]);
-        let run =
-            FinishedRun::run_one_of_many_seeds(runner, known, &seed, verification, &interrupt);
+        let (run, executables) = Executables::record(subject.find_home(), || {
+            FinishedRun::run_one_of_many_seeds(runner, known, &seed, verification, &interrupt)
+        });
 
         match run {
-            Ok(run) => Ok(Some(Box::new(run.discard_history_unless_failed()))),
+            Ok(run) => Ok(Some(Box::new((
+                run.discard_history_unless_failed(),
+                executables,
+            )))),
             Err(Interrupted) if interrupt.is_interrupted() => Err(Interrupted),
             Err(Interrupted) => Ok(None),
         }
@@ -584,12 +678,15 @@ fn run_all_seeds(
     let turns = plan.scenarios.len() as u64;
     let count = first.len() as u64 + plan.seeds.count * turns;
 
-    let mut failed = 0;
-    let mut hangs = 0;
     let mut has_unannounced_failure = false;
     let mut has_reported_memory_limit = false;
-    let deliver = |index, execution: Result<Option<Box<FinishedRun>>, Interrupted>| {
-        let Some(mut execution) = execution? else {
+    let deliver = |index, result: Result<Option<Box<(FinishedRun, Executables)>>, Interrupted>| {
+        let task = SweepTask::from_index(index, plan, first);
+        if is_resumed(&task) {
+            return Ok(());
+        }
+
+        let Some(result) = result? else {
             if index == 0 {
                 let note = "note: `--for` ended the first run before it had a verdict";
                 let _ = bar.suspend(|| writeln!(session.err, "{note}"));
@@ -597,7 +694,8 @@ fn run_all_seeds(
             return Err(SweepEarlyStop::default());
         };
 
-        let task = SweepTask::from_index(index, plan, first);
+        let (mut execution, executables) = *result;
+        let earlier_warnings = sweeps[task.subject].warnings.len();
         let mistakes = &execution.outcome.mistakes;
         fail_at_errors(mistakes)?;
         if add_new_mistakes(&mut sweeps[task.subject].warnings, mistakes) {
@@ -628,19 +726,36 @@ fn run_all_seeds(
             execution.results.new_states = guides.add_run(task.subject, &execution.outcome);
         }
 
-        let record = progress::create_run_record(&execution);
-        failed += u64::from(record.ending.is_failure() || record.has_hung());
-        hangs += usize::from(record.has_hung());
+        let mut record = progress::create_run_record(&execution);
+        plan.known
+            .prefer_new_violation(&mut record, &execution.outcome);
+        tally.add_run(&record, plan);
         bar.inc(1);
-        bar.set_message(format_progress(plan, failed, watch));
+        bar.set_message(format_progress(plan, tally.failed, watch));
+
+        let regression = task.regression.map(|known| RegressionRun {
+            has_other_digest: !known.has_same_digest(&record.digest),
+        });
 
         let sweep = &mut sweeps[task.subject];
-        let similar = match task.regression {
-            Some(known) => {
-                sweep.add_regression_run(&record, !known.has_same_digest(&record.digest))
-            }
+        let similar = match regression {
+            Some(run) => sweep.add_regression_run(&record, run.has_other_digest),
             None => sweep.add_run(&record),
         };
+
+        // A run is saved first, because its output can block. It is printed even if that fails.
+        let earlier_regressions = sweep.added_regressions;
+        let saved = sweep
+            .save_run_data(&record, &execution, similar)
+            .and_then(|()| {
+                let additions = RunAdditions {
+                    regression,
+                    is_new_regression: sweep.added_regressions > earlier_regressions,
+                    executables: &executables,
+                    earlier_warnings,
+                };
+                sweep.add_to_journal(&record, &execution.outcome, &additions)
+            });
 
         let mut printed = Ok(());
         if similar == 1 || plan.options.json || session.verbose {
@@ -649,23 +764,9 @@ fn run_all_seeds(
             });
         }
 
-        // A finished run is saved even if its output line could not be printed.
-        sweep.save_run_data(&record, &execution, similar)?;
+        saved?;
         printed?;
-
-        if plan.max_failures.is_some_and(|max| failed >= max) {
-            return Err(SweepEarlyStop {
-                reason: Some(StopReason::MaxFailures),
-                failure: None,
-            });
-        }
-
-        if hangs >= MAX_HANGS {
-            return Err(SweepEarlyStop {
-                reason: Some(StopReason::Hangs),
-                failure: None,
-            });
-        }
+        tally.check_limits(plan)?;
 
         has_unannounced_failure |= similar == 1;
         if has_unannounced_failure && is_long_sweep(plan, index + 1, count, watch) {
@@ -685,6 +786,8 @@ fn run_all_seeds(
     };
 
     bar.inc_length(first.len() as u64);
+    bar.inc(resumed.iter().sum());
+    bar.reset_eta();
     in_batches(count, threads, window, work, deliver)
 }
 

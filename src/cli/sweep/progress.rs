@@ -6,7 +6,8 @@ use std::io;
 use serde_json::{Map, Value, json};
 
 use super::cost_changes::{CostChanges, CostComparison};
-use super::first_failures::{FirstFailure, label_seed, shorten_kind_name};
+use super::first_failures::{FirstFailure, format_counts, label_seed, shorten_kind_name};
+use super::journal::Journal;
 use super::table::SavedSweep;
 use super::{SweepPlan, SweepScenario, SweepTable, has_short_report};
 use crate::base::{ForkedSeed, SimTime, pluralize};
@@ -26,8 +27,8 @@ use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
 use crate::run::{CaveatTally, unfold};
 use crate::scenario::LocatedError;
 use crate::sweep::{
-    DigestSum, Ending, EventCoverage, FailureKinds, FaultCoverage, FeatureUse, HungSeed,
-    PairCoverage, Record, RequirementCoverage, Statistics, SweepSummary, UnusedFeature,
+    DigestSum, Ending, EventCoverage, Executables, FailureKinds, FaultCoverage, FeatureUse,
+    HungSeed, PairCoverage, Record, RequirementCoverage, Statistics, SweepSummary, UnusedFeature,
 };
 
 /// Only this number of failures of a scenario get a result folder.
@@ -49,6 +50,10 @@ pub(crate) struct ScenarioSweep<'a> {
     subject: &'a SweepScenario,
     /// If a shard is missing, `atropos merge` saves no table.
     pub(crate) table: Option<SweepTable>,
+    /// `None` in `atropos merge` and in a guided sweep.
+    pub(super) journal: Option<Journal>,
+    pub(super) resumed: ResumedRuns,
+    pub(super) executables: Executables,
     /// `None` until the table has been saved.
     pub(super) saved: Option<SavedSweep>,
     pub(crate) stop_reason: Option<StopReason>,
@@ -81,12 +86,14 @@ pub(crate) struct ScenarioSweep<'a> {
     /// The number of regression seeds whose digest differs from the recorded one.
     changed_regressions: u64,
     /// The number of seeds that this sweep has added to the regressions file.
-    added_regressions: u64,
+    pub(super) added_regressions: u64,
     /// The reason why the regressions file cannot be written. After an error, no seed is added.
     regressions_error: Option<String>,
     /// For each seed with a result folder from an earlier sweep: true if the seed passed in this
     /// sweep.
     earlier_folders: BTreeMap<ForkedSeed, bool>,
+    /// The number of result folders in which this sweep has replaced another run.
+    replaced_folders: u64,
     /// The time of the cause, for the first seed of each kind of failure. To record each further
     /// seed would make a sweep with many failures twenty times slower.
     cause_times: BTreeMap<ForkedSeed, SimTime>,
@@ -100,17 +107,27 @@ pub(crate) struct ScenarioSweep<'a> {
     costs: Option<CostComparison<'a>>,
 }
 
+/// The runs that an earlier command has finished.
+#[derive(Default)]
+pub(super) struct ResumedRuns {
+    pub(super) runs: u64,
+    sim_seconds: f64,
+}
+
 #[derive(Default)]
 struct SeedCounts {
     runs: u64,
     expected_violations: u64,
     failures: u64,
+    /// These are among the `failures`.
+    known_failures: u64,
     mismatches: u64,
     panics: u64,
     lost_histories: u64,
     sim_seconds: f64,
     digests: DigestSum,
     first_failure: Option<ForkedSeed>,
+    first_new_failure: Option<ForkedSeed>,
     first_unknown: Option<ForkedSeed>,
     kinds: FailureKinds,
     /// The kinds of failure that can be shrunk, each with its first seed.
@@ -119,7 +136,7 @@ struct SeedCounts {
 
 impl SeedCounts {
     /// Returns the number of similar failures, including this failure, or 0 if the run passed.
-    fn add_run(&mut self, record: &Record) -> u64 {
+    fn add_run(&mut self, record: &Record, is_known: bool) -> u64 {
         self.runs += 1;
         self.panics += u64::from(record.has_panicked());
         self.lost_histories += u64::from(record.has_lost_history());
@@ -145,16 +162,26 @@ impl SeedCounts {
             self.first_failure = Some(record.forked_seed());
         }
 
+        if is_known {
+            self.known_failures += 1;
+        } else if self.first_new_failure.is_none() {
+            self.first_new_failure = Some(record.forked_seed());
+        }
+
         let kind = &record.failure_kind;
         let similar = self
             .kinds
             .add_with_kind(record.forked_seed(), kind, &record.reason);
 
-        if similar == 1 && can_shrink(record) {
+        if similar == 1 && !is_known && can_shrink(record) {
             self.violations.push((kind.clone(), record.forked_seed()));
         }
 
         similar
+    }
+
+    fn count_new_failures(&self) -> u64 {
+        self.failures - self.known_failures
     }
 
     fn count_failures_of_kind(&self, kind: &str) -> u64 {
@@ -163,8 +190,10 @@ impl SeedCounts {
     }
 }
 
+/// `shrink` keeps the first violation of a run, but the kind can be that of one behind a known one.
 fn can_shrink(record: &Record) -> bool {
-    record.ending == Ending::Failed && !record.failing_check.is_empty()
+    let check = &record.failing_check;
+    record.ending == Ending::Failed && !check.is_empty() && record.failure_kind.starts_with(check)
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -218,6 +247,9 @@ impl<'a> ScenarioSweep<'a> {
             plan,
             subject,
             table: None,
+            journal: None,
+            resumed: ResumedRuns::default(),
+            executables: Executables::default(),
             saved: None,
             stop_reason: None,
             missing_shards: String::new(),
@@ -239,6 +271,7 @@ impl<'a> ScenarioSweep<'a> {
             added_regressions: 0,
             regressions_error: None,
             earlier_folders: earlier.collect(),
+            replaced_folders: 0,
             cause_times: BTreeMap::new(),
             first_failures: Vec::new(),
             announced_failures: 0,
@@ -256,7 +289,19 @@ impl<'a> ScenarioSweep<'a> {
             self.failed_outside_table.insert(record.forked_seed());
         }
 
-        self.regressions.add_run(record)
+        let is_known = self.plan.known.includes(record);
+        self.regressions.add_run(record, is_known)
+    }
+
+    pub(super) fn count_all_runs(&self) -> u64 {
+        self.seeds.runs + self.regressions.runs
+    }
+
+    pub(super) fn mark_runs_as_resumed(&mut self) {
+        self.resumed = ResumedRuns {
+            runs: self.seeds.runs,
+            sim_seconds: self.seeds.sim_seconds,
+        };
     }
 
     fn keep_hang(&mut self, record: &Record) {
@@ -322,7 +367,7 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         self.requirements.add_run(record);
-        self.seeds.add_run(record)
+        self.seeds.add_run(record, self.plan.known.includes(record))
     }
 
     fn add_verdict_and_counters(&mut self, record: &Record) {
@@ -364,11 +409,12 @@ impl<'a> ScenarioSweep<'a> {
             session.out.flush()?;
         }
 
-        if similar != 1 && !session.verbose {
+        let is_first_of_new_kind = similar == 1 && !self.plan.known.includes(record);
+        if !is_first_of_new_kind && !session.verbose {
             return Ok(());
         }
 
-        if similar == 1
+        if is_first_of_new_kind
             && let Some(cause) = find_cause_time_of_record(&self.subject.scenario, record, session)
         {
             self.cause_times.insert(record.forked_seed(), cause);
@@ -414,8 +460,12 @@ impl<'a> ScenarioSweep<'a> {
             report_nondeterminism(mismatch, &mut difference)?;
         }
 
+        let first_cause = execution.and_then(|execution| execution.outcome.cause());
+        let is_behind_known = first_cause
+            .is_some_and(|cause| self.plan.known.includes_kind(&cause.name_failure_kind()));
+
         let violation = execution
-            .filter(|execution| execution.mismatch.is_none())
+            .filter(|execution| execution.mismatch.is_none() && !is_behind_known)
             .and_then(|execution| execution.outcome.violation());
 
         let seed = record.forked_seed();
@@ -424,7 +474,8 @@ impl<'a> ScenarioSweep<'a> {
             is_regression,
             reason: violation.map_or_else(|| record.reason.clone(), format_lines_of_violation),
             replay: self.format_replay_command(&seed),
-            shrink: can_shrink(record).then(|| self.format_shrink_command(&seed)),
+            shrink: (can_shrink(record) && !is_behind_known)
+                .then(|| self.format_shrink_command(&seed)),
             difference: String::from_utf8_lossy(&difference).into_owned(),
             seed,
         });
@@ -434,9 +485,9 @@ impl<'a> ScenarioSweep<'a> {
     /// Shows on stderr the kinds of failure that were found since the last call.
     pub(super) fn announce_failures(&mut self, session: &mut CommandContext) {
         for failure in &self.first_failures[self.announced_failures..] {
-            let text = failure.format_for_progress(session.text_width());
+            let name = self.format_scenario_prefix();
             // A closed stderr must not stop the sweep.
-            let _ = session.err.write_all(text.as_bytes());
+            let _ = writeln!(session.err, "{name}{}", failure.format_for_progress());
         }
 
         self.announced_failures = self.first_failures.len();
@@ -444,6 +495,21 @@ impl<'a> ScenarioSweep<'a> {
 
     pub(super) fn has_failures(&self) -> bool {
         self.seeds.first_failure.is_some() || self.regressions.first_failure.is_some()
+    }
+
+    fn count_known_failures(&self) -> u64 {
+        self.seeds.known_failures + self.regressions.known_failures
+    }
+
+    fn find_first_new_failure(&self) -> Option<&ForkedSeed> {
+        let of_regressions = self.regressions.first_new_failure.as_ref();
+        of_regressions.or(self.seeds.first_new_failure.as_ref())
+    }
+
+    fn has_only_allowed_failures(&self) -> bool {
+        self.plan.known.are_allowed
+            && self.has_failures()
+            && self.find_first_new_failure().is_none()
     }
 
     pub(super) fn name(&self) -> &'a str {
@@ -523,14 +589,23 @@ impl<'a> ScenarioSweep<'a> {
         // The table is saved with this row even if another file of the run cannot be written.
         self.add_table_row(record, is_regression)?;
 
-        if is_failed && self.seeds.failures <= MAX_FOLDERS {
+        // Known failures leave the room to new ones.
+        let is_known = self.plan.known.includes(record);
+        let has_folder = match is_known {
+            true => similar == 1,
+            false => is_failed && self.seeds.count_new_failures() <= MAX_FOLDERS,
+        };
+
+        if has_folder {
             let folder = self.subject.folder.join(record.forked_seed().to_string());
-            results_folder::save_run_results(&folder, scenario, run)?;
+            let has_replaced = results_folder::save_run_results(&folder, scenario, run)?;
+            self.replaced_folders += u64::from(has_replaced);
         }
 
         let has_room =
             similar <= MAX_REGRESSIONS_OF_KIND && self.added_regressions < MAX_REGRESSIONS;
-        let is_added = is_failed && !is_regression && has_room && self.regressions_error.is_none();
+        let is_new = is_failed && !is_known && !is_regression;
+        let is_added = is_new && has_room && self.regressions_error.is_none();
         if is_added && let Some(path) = &self.subject.regressions {
             match regressions::add(path, record, scenario) {
                 Ok(is_new) => self.added_regressions += u64::from(is_new),
@@ -573,12 +648,30 @@ impl<'a> ScenarioSweep<'a> {
             return Ok(());
         };
         if self.seeds.runs == 0 {
+            if let Some(journal) = self.journal.take() {
+                journal.discard();
+            }
             return Ok(());
         }
 
-        let mut saved = table.save_sweep_table(&self.summary(), &self.pairs)?;
+        let mut saved = table.save_sweep_table(&self.summary(), &self.pairs, &self.executables)?;
         if saved.is_table {
             saved.notes.extend(self.remove_old_failures());
+        }
+
+        if self.replaced_folders > 0 {
+            let folders = pluralize(self.replaced_folders, "result folder", "result folders");
+            let note = format!("replaced {folders} of runs with other settings or digests");
+            saved.notes.push(note);
+        }
+
+        let is_stopped = matches!(
+            self.stop_reason,
+            Some(StopReason::Interrupted | StopReason::Failed)
+        );
+        let may_resume = is_stopped && self.seeds.runs < self.plan.seeds.count;
+        if let Some(journal) = self.journal.take() {
+            saved.notes.extend(journal.close(may_resume));
         }
 
         self.saved = Some(saved);
@@ -628,6 +721,8 @@ impl<'a> ScenarioSweep<'a> {
             verdict: self.verdict().to_string(),
             panics: self.seeds.panics,
             failures: self.seeds.failures,
+            known_failures: (!self.plan.known.kinds.is_empty())
+                .then_some(self.seeds.known_failures),
             expected_failures: self.seeds.expected_violations,
             mismatches: self.seeds.mismatches,
             sim_seconds: self.seeds.sim_seconds,
@@ -768,7 +863,7 @@ impl<'a> ScenarioSweep<'a> {
     fn list_unmet_requirements(&self) -> impl Iterator<Item = String> {
         self.requirements
             .list_unmet()
-            .filter(|_| !self.has_failures())
+            .filter(|_| !self.has_failures() || self.has_only_allowed_failures())
     }
 
     /// Returns `None` if no expectation decides the result, so that the verdict alone counts.
@@ -871,14 +966,16 @@ impl<'a> ScenarioSweep<'a> {
             style_text(HEADING, wrap_text(&sentence, width))
         )?;
 
+        let closing = self.format_first_replay_command();
         for failure in self.first_failures.iter().take(MAX_KINDS) {
-            let seeds = self.seeds.count_failures_of_kind(&failure.kind);
-            let regressions = self.regressions.count_failures_of_kind(&failure.kind);
-            writeln!(
-                text,
-                "{}",
-                failure.format_for_report(seeds, regressions, width)
-            )?;
+            let counts = self.count_failures_of_kind(&failure.kind);
+            let paragraph = failure.format_for_report(counts, closing.as_deref(), width);
+            writeln!(text, "{paragraph}")?;
+        }
+
+        let known = self.list_known_failures();
+        if !known.is_empty() {
+            writeln!(text, "{}\n", wrap_text(&known.join("\n"), width))?;
         }
 
         let kinds = self.first_failures.len();
@@ -887,6 +984,30 @@ impl<'a> ScenarioSweep<'a> {
             writeln!(text)?;
         }
         Ok(())
+    }
+
+    /// Counts the seeds, and the regression seeds.
+    fn count_failures_of_kind(&self, kind: &str) -> [u64; 2] {
+        [&self.seeds, &self.regressions].map(|counts| counts.count_failures_of_kind(kind))
+    }
+
+    /// Returns each kind of failure with its first seed.
+    fn list_found_kinds(&self) -> BTreeMap<&str, &ForkedSeed> {
+        let regressions = self.regressions.kinds.iter_with_names();
+        let kinds = regressions.chain(self.seeds.kinds.iter_with_names());
+        kinds.map(|(name, kind)| (name, &kind.seeds[0])).collect()
+    }
+
+    fn list_known_failures(&self) -> Vec<String> {
+        let mut kinds = self.list_found_kinds();
+        kinds.retain(|kind, _| self.plan.known.includes_kind(kind));
+
+        let describe = |(kind, first): (&str, &ForkedSeed)| {
+            let [seeds, regressions] = self.count_failures_of_kind(kind);
+            let (kind, counts) = (shorten_kind_name(kind), format_counts(seeds, regressions));
+            format!("known: {kind} in {counts}, first {first}")
+        };
+        kinds.into_iter().map(describe).collect()
     }
 
     fn write_hangs(&self, width: usize, text: &mut dyn io::Write) -> io::Result<()> {
@@ -1022,7 +1143,8 @@ impl<'a> ScenarioSweep<'a> {
 
     fn format_first_replay_command(&self) -> Option<String> {
         let first_regression = self.regressions.first_failure.as_ref();
-        let seed = first_regression.or(self.seeds.first_failure.as_ref())?;
+        let first = first_regression.or(self.seeds.first_failure.as_ref());
+        let seed = self.find_first_new_failure().or(first)?;
 
         Some(self.format_replay_command(seed))
     }
@@ -1043,7 +1165,14 @@ impl<'a> ScenarioSweep<'a> {
         let verdict = self
             .statistics
             .summarize_sweep(self.seeds.mismatches, expected, first);
-        let line = self.add_losses_and_outages(&verdict);
+        let mut line = self.add_losses_and_outages(&verdict);
+
+        if self.count_known_failures() > 0 {
+            line += &match self.find_first_new_failure() {
+                Some(seed) => format!(" The first new failure is at seed {seed}."),
+                None => " All failures are known.".to_owned(),
+            };
+        }
 
         let Some(seed) = &self.regressions.first_failure else {
             return line;
@@ -1173,8 +1302,8 @@ impl<'a> ScenarioSweep<'a> {
     ) -> io::Result<()> {
         if let Some(seconds) = seconds {
             let rate = |amount: f64| amount / seconds.max(1e-9);
-            let seeds = rate(self.seeds.runs as f64);
-            let simulated = rate(self.seeds.sim_seconds);
+            let seeds = rate((self.seeds.runs - self.resumed.runs) as f64);
+            let simulated = rate(self.seeds.sim_seconds - self.resumed.sim_seconds);
             let took =
                 format!("took {seconds:.2} s: {seeds:.1} seeds a second, {simulated:.1} simulated");
             writeln!(text, "{}", style_text(FAINT, took + " seconds a second"))?;
@@ -1201,11 +1330,13 @@ impl<'a> ScenarioSweep<'a> {
     fn list_notes_on_runs(&self) -> Vec<String> {
         let SeedCounts {
             runs,
-            failures,
             lost_histories,
             ..
         } = self.seeds;
-        let mut notes = Vec::new();
+        let failures = self.seeds.count_new_failures();
+
+        let found = Vec::from_iter(self.list_found_kinds().into_keys());
+        let mut notes = self.plan.known.describe_absent_kinds(&found);
 
         if lost_histories > 0 {
             let panicked = pluralize(
@@ -1248,7 +1379,7 @@ impl<'a> ScenarioSweep<'a> {
             .regressions_error
             .as_deref()
             .or(self.subject.why_no_regressions);
-        if self.seeds.failures > 0
+        if self.seeds.count_new_failures() > 0
             && let Some(why) = why_not_added
         {
             notes.push(format!(
@@ -1337,6 +1468,8 @@ impl<'a> ScenarioSweep<'a> {
             ExitCode::Interrupted
         } else if mismatches > 0 {
             ExitCode::Mismatch
+        } else if self.has_only_allowed_failures() {
+            self.judge_other_runs(lacks_seeds, is_met)
         } else if self.regressions.failures > 0 {
             ExitCode::Violation
         } else {
@@ -1351,6 +1484,15 @@ impl<'a> ScenarioSweep<'a> {
         } else {
             self.describe_verdict(verdict, is_met, is_open) + &self.describe_verdict_details(is_met)
         };
+        if self.count_known_failures() > 0 {
+            let known = pluralize(
+                self.count_known_failures(),
+                "known failure",
+                "known failures",
+            );
+            let new = self.seeds.count_new_failures() + self.regressions.count_new_failures();
+            text += &format!("; {known}, {new} new");
+        }
         if let Some(hangs) = self.describe_hangs() {
             text += &format!("; {hangs}");
         }
@@ -1363,6 +1505,29 @@ impl<'a> ScenarioSweep<'a> {
         }
 
         (code, text)
+    }
+
+    /// With `--allow-known`, the runs without a known failure need the evidence of a whole sweep.
+    fn judge_other_runs(&self, lacks_seeds: bool, is_met: Option<bool>) -> ExitCode {
+        if is_met == Some(false) && !self.list_missing_expected_events().is_empty() {
+            return ExitCode::Violation;
+        }
+
+        let others = self.seeds.runs - self.seeds.known_failures;
+        let passed = match self.subject.scenario.expect {
+            Some(_) => others,
+            None => self.statistics.valid + self.seeds.expected_violations,
+        };
+
+        let lacks_coverage =
+            self.plan.require_coverage && self.describe_low_fault_coverage().is_some();
+        let lacks_verdicts = passed == 0 || (passed as f64) < MIN_VALID * others as f64;
+
+        if lacks_seeds || lacks_coverage || lacks_verdicts || !self.hangs.is_empty() {
+            ExitCode::Unknown
+        } else {
+            ExitCode::Success
+        }
     }
 
     fn have_only_regressions_failed(&self) -> bool {

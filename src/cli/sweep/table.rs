@@ -10,7 +10,7 @@ use super::{SweepPlan, SweepScenario};
 use crate::base::Digest;
 use crate::cli::results_folder;
 use crate::report::{FileBatch, FileError, PartialFileWriter, lock_folder};
-use crate::sweep::{PairCoverage, Record, SeedRange, Shard, ShardFile, ShardHeader};
+use crate::sweep::{Executables, PairCoverage, Record, SeedRange, Shard, ShardFile, ShardHeader};
 
 const FILES: [&str; 2] = ["sweep.csv", "sweep.json"];
 
@@ -145,12 +145,16 @@ impl SweepTable {
         mut self,
         summary: &Value,
         pairs: &PairCoverage,
+        executables: &Executables,
     ) -> Result<SavedSweep, FileError> {
         if let Some((header, count)) = self.shard.take() {
             if !pairs.is_empty() {
                 self.write_table_line(&ShardFile::format_pairs(pairs))?;
             }
-            return self.save_shard_results(&header, count);
+            if !executables.is_empty() {
+                self.write_table_line(&ShardFile::format_executables(executables))?;
+            }
+            return self.save_shard_results(&header, count, executables);
         }
 
         if !self.counters.is_empty() {
@@ -183,6 +187,7 @@ impl SweepTable {
         mut self,
         header: &ShardHeader,
         count: u64,
+        executables: &Executables,
     ) -> Result<SavedSweep, FileError> {
         // If two sweeps end at the same time, an incomplete shard must not replace a complete
         // shard.
@@ -204,8 +209,14 @@ impl SweepTable {
         }
 
         let mut notes = Vec::new();
+        let find_other_build = |before: &ShardFile| {
+            let name = executables.find_difference(&before.executables);
+            name.map(|_| "executables")
+        };
         if let Ok(before) = &before
-            && let Some(what) = header.find_different_header_field(&before.header)
+            && let Some(what) = header
+                .find_different_header_field(&before.header)
+                .or_else(|| find_other_build(before))
         {
             notes.push(format!(
                 "{shown} was from another sweep (different {what}) and is replaced"
@@ -248,6 +259,7 @@ impl ShardHeader {
             expectations: ShardHeader::hash_expectations(&subject.scenario),
             check_determinism: plan.options.check_determinism,
             is_guided: plan.is_guided,
+            known: plan.known.kinds.clone(),
             seeds: all,
             shard,
         }

@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use super::super::Inspection;
 use super::super::interpreter::{
     find_command, find_command_of_same_name, is_executable, skip_version_manager,
 };
@@ -41,6 +42,7 @@ pub(super) fn compose_command(
             seen_as = file.clone();
         }
 
+        Inspection::report_start(&file);
         let Some(words) = chosen.take().or_else(|| list_interpreter_words(&file)) else {
             return invoke(file, seen_as, arguments);
         };

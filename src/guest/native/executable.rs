@@ -8,6 +8,7 @@ use std::sync::Mutex;
 
 use super::elf::{Elf, MAGIC, PT_DYNAMIC, PT_INTERP, PT_LOAD, read_bytes, read_number};
 use super::go;
+use crate::guest::Inspection;
 use crate::guest::wire::image::{Image, Segment};
 
 const DT_STRTAB: u64 = 5;
@@ -46,6 +47,8 @@ pub(super) fn inspect_executable(path: &Path) -> Result<Image, String> {
 
 /// For a program that a process starts. A script and a missing file are left to the kernel.
 pub(in crate::guest) fn inspect_other_program(path: &Path) -> Result<Image, String> {
+    Inspection::report_start(path);
+
     let head = File::open(path).ok();
     match head.and_then(|file| read_bytes(&file, 0, 4)) {
         Some(head) if MAGIC.starts_with(&head) => inspect_executable(path),

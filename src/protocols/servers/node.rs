@@ -666,11 +666,8 @@ impl ServerNode {
             }
             None if is_removed => {}
             None if self.is_first_start && !account.was_ready() => {
-                let reason = format!(
-                    "{how} before the cluster was ready: check its command and its files, or set \
-                     `restart_after`"
-                );
-                return fail(GuestFailure::Refused(reason), ctx);
+                let text = format!("runs `{name}`, which {how} before the cluster was ready");
+                return ctx.observe(Observation::Failed(Failure::Setup(text)));
             }
             None => return fail(failure, ctx),
         }

@@ -19,6 +19,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             [] as "a folder for each of the first 100 failing seeds";
             /// the rows of one [shard](#shards)
             ["shards/K-of-N.shard"];
+            /// the [journal](#resuming) of a sweep or shard that runs, or was stopped
+            ["sweep.journal", "shards/K-of-N.journal"];
         },
     },
     OutputTable {
@@ -94,6 +96,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// number of runs that panicked, of runs that failed, and of runs that differed from a
             /// second run
             ["panics", "failures", "mismatches"];
+            /// number of the `failures` that are [known](#known-failures); absent without `--known`
+            ["known_failures"];
             /// number of runs with `ending = wanted` in `sweep.csv`: a violation that the scenario
             /// requires with `sometimes = "invalid"`
             ["expected_failures"];

@@ -100,6 +100,14 @@ impl Watcher for TrackingWatcher<'_> {
         self.watcher.on_events(digests)
     }
 
+    fn on_time(&mut self, now: SimTime) {
+        self.watcher.on_time(now);
+    }
+
+    fn on_hidden_event(&mut self) -> bool {
+        self.watcher.on_hidden_event()
+    }
+
     fn describe_reached_limit(&self) -> Option<String> {
         self.watcher.describe_reached_limit()
     }

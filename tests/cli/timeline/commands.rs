@@ -98,10 +98,13 @@ fn valid_run_has_a_page_only_on_request() {
 
     let page = folder.read(PAGE);
 
-    // The page of the earlier run could be out of date.
+    folder.atropos("run a.toml").with(0);
+    assert!(has_page(), "the page of the same run stays");
+
+    // The page of another run is out of date.
     assert!(
         folder
-            .atropos("run a.toml --verbose")
+            .atropos("run a.toml --verbose --set network.loss=0.001")
             .with(0)
             .out
             .contains("add --timeline")

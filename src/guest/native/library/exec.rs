@@ -50,6 +50,9 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
             break;
         };
 
+        // The simulator records each file that runs.
+        inspect_executable(&path)?;
+
         path = translate(words[0].to_bytes());
         let interpreter = words[0].clone();
         words.push(core::mem::replace(&mut name, interpreter));

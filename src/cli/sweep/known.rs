@@ -1,0 +1,101 @@
+//! The kinds of failure that the user knows, and has set aside with `--known`.
+
+use super::first_failures::shorten_kind_name;
+use crate::check::Verdict;
+use crate::cli::Result;
+use crate::cli::exit_code::format_name_suggestion;
+use crate::monitor::ASSERTIONS;
+use crate::report::palette::escape_for_terminal;
+use crate::report::summary_line::format_violation_reason;
+use crate::run::{Cause, Outcome};
+use crate::scenario::find_similar_name;
+use crate::sweep::{Ending, Record};
+
+#[derive(Default)]
+pub(in crate::cli) struct KnownFailures {
+    /// Sorted, and spelt as in the report.
+    pub(super) kinds: Vec<String>,
+    /// If true, known failures do not decide the exit code.
+    pub(super) are_allowed: bool,
+}
+
+impl KnownFailures {
+    pub(in crate::cli) fn new(kinds: &[String], are_allowed: bool) -> Result<Self> {
+        if are_allowed && kinds.is_empty() {
+            let message = "`--allow-known` needs a sweep with `--known KIND`";
+            return Err(message.to_owned().into());
+        }
+
+        // The name of a kind has `_` in place of these characters of an assertion's message.
+        let spell = |kind: &String| shorten_kind_name(kind).replace([',', '"'], "_");
+        let mut kinds = Vec::from_iter(kinds.iter().map(spell));
+        kinds.sort();
+        kinds.dedup();
+
+        Ok(KnownFailures { kinds, are_allowed })
+    }
+
+    /// A run that differs from its repetition is never known: no verdict is reliable then.
+    pub(super) fn includes(&self, record: &Record) -> bool {
+        record.ending == Ending::Failed && self.includes_kind(&record.failure_kind)
+    }
+
+    pub(super) fn includes_kind(&self, kind: &str) -> bool {
+        let kind = shorten_kind_name(kind);
+        self.kinds.iter().any(|known| known == kind)
+    }
+
+    /// A run can violate several checks. It counts as known only if all its violations are.
+    pub(super) fn prefer_new_violation(&self, record: &mut Record, outcome: &Outcome) {
+        if !self.includes(record) {
+            return;
+        }
+
+        let checks = outcome.checks.iter();
+        for check in checks.filter(|check| check.verdict == Verdict::Invalid) {
+            let causes = outcome.causes.iter();
+            let mut kinds = causes
+                .filter(|cause| cause.check == check.name)
+                .map(Cause::name_failure_kind);
+
+            if let Some(kind) = kinds.find(|kind| !self.includes_kind(kind)) {
+                record.failure_kind = kind;
+                record.reason = format_violation_reason(check);
+                record.violation_time = check.at;
+                return;
+            }
+        }
+
+        // The check of assertions names only the first one that has failed.
+        let counters = outcome.protocol_counters.iter();
+        for message in counters.filter_map(|(name, _)| name.strip_prefix("failed-assertion:")) {
+            let kind = Cause::new(ASSERTIONS.name, message).name_failure_kind();
+
+            if !self.includes_kind(&kind) {
+                let reason = format!("{}: the assertion `{message}` has failed", ASSERTIONS.name);
+                record.failure_kind = kind;
+                record.reason = escape_for_terminal(&reason);
+                record.violation_time = None;
+                return;
+            }
+        }
+    }
+
+    /// Returns a note for each known kind that is not among the `found` ones.
+    pub(super) fn describe_absent_kinds(&self, found: &[&str]) -> Vec<String> {
+        let found = Vec::from_iter(found.iter().map(|kind| shorten_kind_name(kind)));
+        let mut new = found.clone();
+        new.retain(|kind| !self.includes_kind(kind));
+
+        let describe = |kind: &String| {
+            let longer = new.iter().find(|other| other.contains(kind.as_str()));
+            let similar = longer.copied().or_else(|| find_similar_name(kind, &new));
+            let guess = format_name_suggestion(similar);
+            format!("no seed had the known failure `{kind}`{guess}")
+        };
+
+        let kinds = self.kinds.iter();
+        let absent = kinds.filter(|kind| !found.contains(&kind.as_str()));
+        absent.map(describe).collect()
+    }
+}
