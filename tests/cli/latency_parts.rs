@@ -458,10 +458,9 @@ fn parts_change_no_other_file_of_a_run() {
             folder.atropos(&with_parts).with(0);
             assert!(!read_operations(&folder).is_empty());
 
-            let mut expected = read_files();
-            expected.retain(|(path, _)| !path.ends_with("latency-parts.csv"));
+            let expected = read_files();
 
-            // `results.json` has the digest. The second run also removes the parts of the first.
+            // `results.json` has the digest. The parts stay, because the run is the same.
             folder.atropos(&command).with(0);
             assert!(read_files() == expected, "{command}");
         }
