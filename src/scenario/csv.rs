@@ -52,6 +52,15 @@ impl CsvTable {
         file: &SourceFile,
         is_header: impl Fn(&[CsvCell]) -> bool,
     ) -> CsvResult<Self> {
+        CsvTable::parse_with_repair(file, is_header, |_, _| {})
+    }
+
+    /// `repair` gets the header and the rows, before their numbers of cells are compared.
+    pub(super) fn parse_with_repair(
+        file: &SourceFile,
+        is_header: impl Fn(&[CsvCell]) -> bool,
+        repair: fn(&[CsvCell], &mut [Vec<CsvCell>]),
+    ) -> CsvResult<Self> {
         let splits = SEPARATORS
             .into_iter()
             .map(|separator| ParsedCsvRows::new(file, separator, &is_header));
@@ -95,6 +104,8 @@ impl CsvTable {
             remove_trailing_empty_cells(row, header.len());
         }
 
+        repair(&header, &mut rows);
+
         let problems = find_table_errors(&above, &header, &rows);
         if !problems.is_empty() {
             return Err(problems);
@@ -110,6 +121,14 @@ impl CsvTable {
             header,
             rows,
             separator,
+        })
+    }
+
+    /// Returns true if `selects` accepts a row, with any separator.
+    pub(super) fn has_row(file: &SourceFile, selects: impl Fn(&[CsvCell]) -> bool) -> bool {
+        SEPARATORS.into_iter().any(|separator| {
+            let split = ParsedCsvRows::new(file, separator, &selects);
+            split.header.is_some()
         })
     }
 
@@ -381,6 +400,15 @@ impl CsvCell {
             .filter(|word| !is_country(word))
             .find_map(unit)
             .map(|(unit, _)| *unit)
+    }
+
+    /// Finds the unit in a cell such as `92 ms`.
+    pub(super) fn find_unit_after_number(&self) -> Option<&'static str> {
+        let number = self.text.trim_end_matches(char::is_alphabetic);
+        let suffix = &self.text[number.len()..];
+
+        let mut units = UNITS.into_iter().map(|(unit, _)| unit);
+        units.find(|unit| *unit == suffix && self.is_number())
     }
 
     pub(super) fn is_number(&self) -> bool {

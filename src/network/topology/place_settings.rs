@@ -24,7 +24,8 @@ pub const SECTION: Section = Section {
         /// their messages have the latency of `[network]`.
         clients = None, KeyKind::Places;
         /// CSV file with the latency between each pair of regions. The file has the columns `from`
-        /// and `to`, and at least one latency column with a unit, such as `rtt_ms`. The shipped
+        /// and `to`, and at least one latency column with a unit, such as `rtt_ms`. Or it is a
+        /// square, with the regions as rows and columns, and the unit in its first cell. The shipped
         /// tables "wan/gcp" and "wan/aws-2021-02-13" work in any folder, with the `column`
         /// "rtt_ms_avg", and so does "wan/epaxos-2013". `atropos list latencies` shows their regions.
         /// A file of the same name takes precedence. By default, latencies come from
@@ -34,8 +35,8 @@ pub const SECTION: Section = Section {
         /// the file has several latency columns.
         column = None, KeyKind::Text;
         /// The `matrix` file contains round-trip times (`rtt`, the default) or one-way latencies
-        /// (`one-way`). With `rtt`, the one-way latency is half of the round-trip time. The file
-        /// has a separate row for each direction.
+        /// (`one-way`). With `rtt`, the one-way latency is half of the round-trip time. A pair of
+        /// regions with one latency has it in both directions.
         matrix_is = None, KeyKind::Choice(&["rtt", "one-way"]);
         /// One-way latency between zones of a region. The default is the latency from the region to
         /// itself in the `matrix` file, or 0.5ms without a matrix.

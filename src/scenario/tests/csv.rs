@@ -649,3 +649,117 @@ fn latency_matrix_uses_its_only_numeric_column() {
 
     assert_eq!(network(plain), network(more));
 }
+
+const THREE_REGIONS: &str = "protocol = 'raft'
+    [topology]
+    nodes = ['oslo', 'porto', 'lima']
+    matrix = 'rtt.csv'
+    same_region = '1ms'
+    ";
+
+/// Returns the one-way latencies in ms, for each sender and receiver.
+fn read_latencies(keys: &str, table: &str) -> [[u64; 3]; 3] {
+    let scenario = read_scenario_with_csv(&format!("{THREE_REGIONS}{keys}"), table)
+        .unwrap_or_else(|found| panic!("{table}: {}", found.render(false)));
+    let topology = scenario.network.topology.expect("a topology");
+
+    let nodes = [0, 1, 2].map(crate::base::NodeId);
+    nodes.map(|from| nodes.map(|to| topology.latency(from, to).as_ns() / 1_000_000))
+}
+
+#[test]
+fn round_trip_that_is_given_once_holds_both_ways() {
+    let once = "from,to,rtt_ms\noslo,porto,48\nlima,oslo,210\nporto,lima,172\n";
+    assert_eq!(
+        read_latencies("", once),
+        [[1, 24, 105], [24, 1, 86], [105, 86, 1]]
+    );
+    assert_eq!(
+        read_latencies("matrix_is = 'one-way'", once),
+        [[1, 48, 210], [48, 1, 172], [210, 172, 1]]
+    );
+
+    let mixed = format!("{once}porto,oslo,50\n");
+    assert_eq!(
+        read_latencies("", &mixed),
+        [[1, 24, 105], [25, 1, 86], [105, 86, 1]]
+    );
+
+    let errors = list_scenario_errors(&format!("{THREE_REGIONS}matrix_is = 'one-way'"), &mixed);
+    assert!(errors[0].contains("need both directions"), "{errors:?}");
+}
+
+#[test]
+fn square_matrix_is_read_in_its_published_forms() {
+    for table in [
+        "rtt_ms,oslo,porto,lima\noslo,1,48,210\nporto,48,1,172\nlima,210,172,1",
+        "RTT (ms),lima,oslo,porto\noslo,210,0,48\nporto,172,48,0\nlima,0,210,172",
+        "rtt_us;oslo;porto;lima\noslo;;48000;210000\nporto;;;172000,5\nlima;;;",
+        "Ping times,,,\nms,oslo,porto,lima\noslo,-,-,-\nporto,48,N/A,\nlima,210,172,—",
+        "ms\toslo\tporto\tlima\noslo\t1\nporto\t48\t1\nlima\t210\t172\t1",
+        "ms,oslo,porto\nporto,48\nlima,210,172",
+        "ms,porto,lima\noslo,48,210\nporto,,172",
+        ",oslo,porto,lima\noslo,0,48ms,210 ms\nporto,48ms,0,172.0ms\nlima,210ms,172ms,0",
+    ] {
+        assert_eq!(
+            read_latencies("", table),
+            [[1, 24, 105], [24, 1, 86], [105, 86, 1]],
+            "{table}"
+        );
+    }
+}
+
+#[test]
+fn rows_of_a_square_matrix_are_the_senders() {
+    let table = "ms,oslo,porto,lima\noslo,1,2,3\nporto,4,1,6\nlima,7,8,1";
+    assert_eq!(
+        read_latencies("matrix_is = 'one-way'", table),
+        [[1, 2, 3], [4, 1, 6], [7, 8, 1]]
+    );
+}
+
+#[test]
+fn square_matrix_is_read_in_all_export_formats() {
+    let rows = split_csv_rows(&["Zurich 0.5 92.25", "Ohio 93.5 1.5"]);
+    let list =
+        "from,to,rtt_ms\nZurich,Zurich,0.5\nZurich,Ohio,92.25\nOhio,Zurich,93.5\nOhio,Ohio,1.5";
+    let expected = read_scenario_with_csv(MATRIX, list).expect("valid");
+
+    for (way, table) in export_table_in_all_formats(&["rtt_ms", "Zurich", "Ohio"], &rows) {
+        let read = read_scenario_with_csv(MATRIX, &table);
+
+        // Each column of a square is a region, and regions have one spelling.
+        if ["capitals", "a column of remarks"].contains(&way) {
+            assert!(read.is_err(), "{way}");
+            continue;
+        }
+
+        let read = read.unwrap_or_else(|problems| panic!("{way}: {}", problems.render(false)));
+        assert_eq!(read.fingerprint(), expected.fingerprint(), "{way}");
+    }
+}
+
+#[test]
+fn ambiguous_square_matrix_is_rejected() {
+    for (table, place, why) in [
+        (",oslo,lima\noslo,1,2\nlima,2,1", "1:1", "has no unit"),
+        (",oslo,lima\noslo,0,2ms\nlima,2s,0", "3:6", "number of ms"),
+        ("ms,oslo,lima\noslo,1,2\nlima,1", "3:1", "expected 3 cells"),
+        ("ms,oslo,lima\noslo,0,2\nlima,0,0", "3:6", "latency of 0"),
+        ("ms,oslo,lima\noslo,1,2\noslo,2,1", "3:1", "duplicate row"),
+        ("ms,oslo,oslo\noslo,1,2", "1:9", "duplicate column"),
+        ("ms,oslo,lima\noslo,1,#N/A", "2:8", "found `#N/A`"),
+        ("ms,oslo,La Paz\noslo,1,2", "1:9", "not a region"),
+        ("src,dst,rtt_ms\noslo,lima,2", "1:1", "`from` and `to`"),
+    ] {
+        let errors = list_scenario_errors(THREE_REGIONS, table);
+        assert!(
+            errors[0].starts_with(&format!("a.toml/rtt.csv:{place}: ")) && errors[0].contains(why),
+            "{table}: {errors:?}"
+        );
+    }
+
+    let with_column = format!("{THREE_REGIONS}column = 'rtt_ms_avg'");
+    let errors = list_scenario_errors(&with_column, "ms,oslo,lima\noslo,1,2");
+    assert!(errors[0].contains("remove `column`"), "{errors:?}");
+}

@@ -1,18 +1,15 @@
 //! Decodes `[topology]`: the places of nodes and clients, and the latencies between regions.
-//!
-//! A latency matrix is a CSV file with columns such as `from`, `to` and `rtt_ms`.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod matrix;
+
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use matrix::{convert_to_one_way, parse_latency_matrix};
+
 use super::Diagnostic;
-use super::csv::{CsvCell, CsvResult, CsvTable, find_column_by_name, locate_csv_row};
-use super::decode::{DecodedTable, Decoder, Span, Value};
-use super::diagnostics::{
-    format_alternatives, point_to_related_key, quote_input, suggest_valid_names,
-};
-use super::sources::SourceFile;
-use crate::base::SimDuration;
+use super::decode::{DecodedTable, Decoder, Value};
+use super::diagnostics::{point_to_related_key, quote_input, suggest_valid_names};
 use crate::base::keys::{Key, KeyKind, Settings, Target};
 use crate::network::topology::{
     LatencySource, Place, PlaceLevel, ROUTE_SECTION, Route, SECTION, Topology, TopologyConfig,
@@ -239,13 +236,9 @@ impl<'p> Decoder<'p> {
         let has_round_trips = settings
             .text("matrix_is")
             .is_none_or(|content| content == "rtt");
-        let divisor = if has_round_trips { 2 } else { 1 };
-        let one_way = |latency: SimDuration| SimDuration::from_ns(latency.as_ns() / divisor);
-        let latencies = matrix
-            .into_iter()
-            .map(|(pair, latency)| (pair, one_way(latency)));
+        let latencies = convert_to_one_way(&matrix, has_round_trips);
 
-        Some(LatencySource::Matrix(latencies.collect()))
+        Some(LatencySource::Matrix(latencies))
     }
 
     fn read_route_latencies(&mut self, placement: &DecodedTopology) -> Option<LatencySource> {
@@ -302,20 +295,20 @@ impl<'p> Decoder<'p> {
                 );
                 self.add_error(table.value_span("nodes"), "too many places", label);
             }
-            (TopologyError::NoRoute(from, to), LatencySource::Matrix(_)) => {
-                let label = format!(
-                    "expected a row from `{}` to `{}`",
-                    from.region(),
-                    to.region()
-                );
-                let is_same = from.region() == to.region();
-                self.add_error(
-                    table.value_span("matrix"),
-                    "the matrix is incomplete",
-                    label,
-                )
-                .help = is_same
-                    .then(|| "or set the latency between zones with `same_region`".to_owned());
+            (TopologyError::NoRoute(from, to), LatencySource::Matrix(matrix)) => {
+                let (from, to) = (from.region(), to.region());
+                let help = if from == to {
+                    "or set the latency between zones with `same_region`"
+                } else if matrix.contains_key(&(to.to_owned(), from.to_owned())) {
+                    "one-way latencies need both directions of each pair, or one direction of each"
+                } else {
+                    "add it to the file, or choose another region"
+                };
+
+                let label = format!("expected the latency from `{from}` to `{to}`");
+                let span = table.value_span("matrix");
+                self.add_error(span, "the matrix is incomplete", label).help =
+                    Some(help.to_owned());
             }
             (TopologyError::NoRoute(from, to), LatencySource::Routes(_)) => {
                 let title = format!("no route connects `{from}` to `{to}`");
@@ -453,133 +446,4 @@ fn mask_accented_letters(name: &str) -> String {
     }
 
     masked
-}
-
-/// Maps the regions of the sender and the receiver to the latency.
-type LatencyMatrix = BTreeMap<(String, String), SimDuration>;
-
-fn parse_latency_matrix(
-    file: &SourceFile,
-    name: Option<&str>,
-    at: &Span,
-) -> CsvResult<LatencyMatrix> {
-    let ends =
-        |row: &[CsvCell]| find_column_by_name(row, "from").zip(find_column_by_name(row, "to"));
-    let csv = CsvTable::parse(file, |row| ends(row).is_some())?;
-    let (Some((from, to)), true) = (ends(&csv.header), csv.header.len() > 2) else {
-        let label =
-            "expected the columns `from` and `to`, and a column of latencies, such as `rtt_ms`";
-        let span = locate_csv_row(&csv.header);
-        return Err(vec![Diagnostic::new(
-            span,
-            "these are not the columns of a matrix",
-            label,
-        )]);
-    };
-
-    let (latency, unit) =
-        find_latency_column(&csv, [from, to], name, at).map_err(|why| vec![why])?;
-    let commas = csv.infer_comma_meaning(latency);
-    let mut problems = Vec::new();
-    let mut matrix = LatencyMatrix::new();
-    let mut seen: BTreeMap<(&str, &str), Span> = BTreeMap::new();
-
-    for row in &csv.rows {
-        let sender = &row[from];
-        let receiver = &row[to];
-        let pair = (sender.text.as_str(), receiver.text.as_str());
-        let span =
-            sender.span.start.min(receiver.span.start)..sender.span.end.max(receiver.span.end);
-
-        if let Some(first) = seen.get(&pair) {
-            let label = "expected one row for each ordered pair of regions";
-            let problem = Diagnostic::new(span, "duplicate pair of regions", label);
-            problems.push(problem.with_related_position(first.clone(), "first occurrence"));
-            continue;
-        }
-
-        seen.insert(pair, span);
-        for cell in [sender, receiver] {
-            let is_region = Place::parse(&cell.text)
-                .is_some_and(|place| place.place_level() == PlaceLevel::Region);
-            // A cell that begins with `#` contains a spreadsheet error, such as `#REF!`.
-            if !is_region || cell.text.starts_with('#') {
-                let expected = "expected a region without spaces or quotes, such as eu-west-1";
-                let label = format!("{expected}, found {}", quote_input(&cell.text));
-                let problem = Diagnostic::new(cell.span.clone(), "this is not a region", label);
-                problems.push(problem.with_help(cell.explain_comments()));
-            }
-        }
-
-        match row[latency].parse_latency(unit, commas) {
-            Ok(latency) => {
-                matrix.insert((pair.0.to_owned(), pair.1.to_owned()), latency);
-            }
-            Err(problem) => problems.push(problem),
-        }
-    }
-
-    if problems.is_empty() {
-        Ok(matrix)
-    } else {
-        Err(problems)
-    }
-}
-
-/// The scenario key `column` is optional if only one column contains numbers.
-fn find_latency_column(
-    csv: &CsvTable,
-    ends: [usize; 2],
-    name: Option<&str>,
-    column_at: &Span,
-) -> Result<(usize, &'static str), Diagnostic> {
-    let header = &csv.header;
-    let is_other = |at: &usize| !ends.contains(at) && !header[*at].text.is_empty();
-    let others: Vec<usize> = (0..header.len()).filter(is_other).collect();
-    let names = |columns: &[usize]| {
-        columns
-            .iter()
-            .map(|at| header[*at].text.as_str())
-            .collect::<Vec<_>>()
-    };
-
-    let has_numbers = |at: &usize| {
-        header[*at].find_unit_in_column_name().is_some()
-            && csv.cells_in_column(*at).any(CsvCell::is_number)
-    };
-    let numeric: Vec<usize> = others.iter().copied().filter(has_numbers).collect();
-
-    let selected = match (name, numeric.as_slice(), others.as_slice()) {
-        (Some(name), ..) => match find_column_by_name(header, name) {
-            Some(at) if others.contains(&at) => at,
-            _ => {
-                let span = column_at.clone();
-                let known = names(&others);
-                let label = "the matrix has no such column";
-                return Err(Diagnostic::unknown_name(
-                    span, "column", name, &known, label,
-                ));
-            }
-        },
-        (None, [only], _) | (None, _, [only]) => *only,
-        (None, ..) => {
-            let candidates = if numeric.is_empty() {
-                &others
-            } else {
-                &numeric
-            };
-            let expected = format_alternatives(&names(candidates));
-            let label = format!("expected the column with the latencies, {expected}");
-            let span = column_at.clone();
-            return Err(Diagnostic::new(span, "`column` is missing", label));
-        }
-    };
-
-    let Some(unit) = header[selected].find_unit_in_column_name() else {
-        let span = header[selected].span.clone();
-        let label = "expected a name that contains the unit, such as `rtt_ms`";
-        return Err(Diagnostic::new(span, "this column has no unit", label));
-    };
-
-    Ok((selected, unit))
 }
