@@ -91,7 +91,11 @@ fn check_supports_every_consistency_level() {
         (&"causal".into(), &1.into())
     );
     assert_eq!(found["first_impossible"]["index"], 7);
-    assert_eq!(found["examples"][0]["operations"][2]["value"], 1);
+
+    // Without the read of 2, the other operations would be legal.
+    let listed = found["examples"][0]["operations"].as_array().unwrap();
+    let values = Vec::from_iter(listed.iter().map(|one| one["value"].clone()));
+    assert_eq!(values, [1, 2, 2, 1]);
 }
 
 #[test]

@@ -16,11 +16,13 @@
 //!
 //! **Cost:** usually O(n log n) for each session, with `n` accesses in the history.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::mem;
 
 use super::accesses::{KeyAccess, KeyAccesses, NONE};
 use super::explanation::EXAMPLES;
+use super::forced_orders::ForcedOrders;
 use super::graph::{
     CausalOrder, Edge, EdgeReason, OrderingEdges, find_shortest_path, list_causal_edges,
 };
@@ -65,6 +67,18 @@ pub(super) fn check_causal_memory(
         edges,
         stale_initial_reads,
     };
+
+    // Only an explanation needs the derivation, so it repeats the steps 1 and 2 for its session.
+    let derivations = RefCell::new(HashTable::new());
+    let list_forced_orders = |edge: &Edge| {
+        let session = accesses[edge.proof].session;
+        let derive = || ReadDependencies::new(accesses, order).record_derivation(session);
+        let mut derivations = derivations.borrow_mut();
+        derivations
+            .get_or_insert_with(session, derive)
+            .list_between(edge.from, edge.proof)
+    };
+
     Ok(accesses.explain_violations(
         Level::Causal,
         &contradictions,
@@ -77,6 +91,7 @@ pub(super) fn check_causal_memory(
                 last_writes.find_cycle(accesses, &shared, *edge)
             })
         },
+        &list_forced_orders,
     ))
 }
 
@@ -100,6 +115,7 @@ struct ReadDependencies<'a> {
     placed_accesses: Vec<u32>,
     /// Lists the writes to each key, sorted by the first read that depends on the write.
     writes: Vec<Vec<u32>>,
+    derivation: Option<ForcedOrders>,
 }
 
 impl<'a> ReadDependencies<'a> {
@@ -112,7 +128,21 @@ impl<'a> ReadDependencies<'a> {
             batch,
             placed_accesses: Vec::new(),
             writes,
+            derivation: None,
         }
+    }
+
+    fn record_derivation(mut self, session: u32) -> ForcedOrders {
+        let reads = self.find_dependencies_of_reads(session);
+
+        let mut derivation = ForcedOrders::default();
+        for &access in &self.placed_accesses {
+            derivation.add_dependency(access, reads[self.batch[access as usize] as usize], None);
+        }
+
+        self.derivation = Some(derivation);
+        self.derive_write_order(&reads);
+        self.derivation.unwrap_or_default()
     }
 
     /// Returns the reads of the session.
@@ -194,6 +224,8 @@ impl<'a> ReadDependencies<'a> {
                         has_moved = true;
                         for (access, previous) in self.add_read_dependencies(vec![write], earliest)
                         {
+                            self.record_forced_order(access, reads[earliest as usize], write, read);
+
                             let key = self.accesses[access].key;
                             if places.remove(&(key, previous, access)) {
                                 places.insert((key, earliest, access));
@@ -207,6 +239,19 @@ impl<'a> ReadDependencies<'a> {
 
         for key in moved_keys {
             self.writes[key as usize].sort_by_key(|&write| self.batch[write as usize]);
+        }
+    }
+
+    /// Records that `first_read` depends on `access`, because `proof` has not returned `write`.
+    fn record_forced_order(&mut self, access: u32, first_read: u32, write: u32, proof: u32) {
+        if let Some(derivation) = &mut self.derivation {
+            let order = Edge {
+                from: write,
+                to: self.accesses.find_write(proof),
+                proof,
+                reason: EdgeReason::CausalPast(self.accesses[write].session),
+            };
+            derivation.add_dependency(access, first_read, Some(order));
         }
     }
 
@@ -557,6 +602,34 @@ mod tests {
         }
 
         assert!(violations > 500, "{violations} violations");
+    }
+
+    #[test]
+    fn listed_operations_suffice_for_the_violation() {
+        let check = |accesses: &KeyAccesses<'_>| {
+            let none = vec![false; accesses.sessions.len()];
+            check_causal_memory(accesses, &CausalOrder::new(accesses), &none, &|| true).unwrap()
+        };
+
+        let mut g = Gen::from_size_and_seed(100, 3);
+        let mut forced = 0;
+        for _ in 0..2_000 {
+            let text = generate_history_text(&mut g);
+            let operations: Vec<&str> = text.split(" | ").collect();
+
+            for example in parse_and_check_accesses(&text, check).examples {
+                let indices = BTreeSet::from_iter(example.operations);
+                let listed: Vec<&str> = indices.iter().map(|index| operations[*index]).collect();
+
+                parse_and_check_accesses(&listed.join(" | "), |accesses| {
+                    assert_eq!(accesses.thin_air_reads, [], "{text}: {listed:?}");
+                    assert!(check(accesses).violations > 0, "{text}: {listed:?}");
+                });
+                forced += u32::from(example.story.contains("had to be visible"));
+            }
+        }
+
+        assert!(forced > 20, "{forced} examples have a forced order");
     }
 
     #[test]

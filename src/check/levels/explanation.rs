@@ -3,13 +3,19 @@
 use std::collections::BTreeSet;
 
 use super::accesses::{KeyAccesses, ThinAirRead, find_read_value};
-use super::graph::{Edge, EdgeReason};
+use super::graph::{Edge, EdgeReason, find_causal_path};
 use super::sessions::OrderConstraints;
 use super::{Level, LevelResult, LevelViolation};
 use crate::history::Value;
 
 /// A report explains at most `EXAMPLES` violations of each kind.
 pub(super) const EXAMPLES: usize = 3;
+
+/// The explanation of a violation gives the reasons for this many forced orders at most.
+const MAX_FORCED_ORDERS: usize = 8;
+
+/// Lists the orders of concurrent writes by which `proof` of an edge depends on its `from`.
+type ListForcedOrders<'a> = &'a dyn Fn(&Edge) -> Vec<Edge>;
 
 impl KeyAccesses<'_> {
     /// Each edge in `contradictions` completes a cycle of ordering constraints. A *cyclic read*
@@ -20,6 +26,7 @@ impl KeyAccesses<'_> {
         contradictions: &OrderConstraints,
         cyclic_reads: &[u32],
         find_return_path: &dyn Fn(&Edge) -> Vec<Edge>,
+        forced: ListForcedOrders<'_>,
     ) -> LevelResult {
         let OrderConstraints {
             edges,
@@ -41,14 +48,14 @@ impl KeyAccesses<'_> {
             .map(|read| self.explain_thin_air_read(read));
         let stale = stale_initial_reads
             .iter()
-            .map(|stale| self.explain_stale_read(stale));
+            .map(|stale| self.explain_stale_read(stale, forced));
         let cyclic = cyclic_reads
             .iter()
             .map(|&read| self.explain_causal_cycle(read));
 
         let cycles = edges
             .iter()
-            .map(|edge| self.explain_ordering_cycle(edge, &find_return_path(edge)));
+            .map(|edge| self.explain_ordering_cycle(edge, &find_return_path(edge), forced));
         let examples = thin_air
             .chain(stale)
             .chain(cyclic)
@@ -87,15 +94,17 @@ impl KeyAccesses<'_> {
         )
     }
 
-    fn explain_stale_read(&self, edge: &Edge) -> LevelViolation {
-        let order = self.explain_ordering_edge(edge);
+    fn explain_stale_read(&self, edge: &Edge, forced: ListForcedOrders<'_>) -> LevelViolation {
+        let order = self.explain_ordering_edge(edge, forced);
         let newer = self.describe_value(edge.from);
         let story = format!("{order}, although {newer} is newer");
-        LevelViolation::new(
+        let violation = LevelViolation::new(
             story,
             self.find_writing_operation(edge.from),
             self[edge.proof].operation as usize,
-        )
+        );
+
+        self.add_dependencies(violation, vec![*edge], forced)
     }
 
     fn explain_causal_cycle(&self, read: u32) -> LevelViolation {
@@ -110,19 +119,19 @@ impl KeyAccesses<'_> {
         )
     }
 
-    fn explain_ordering_cycle(&self, edge: &Edge, rest: &[Edge]) -> LevelViolation {
-        let mut story = self.explain_ordering_edge(edge);
-        if edge.reason != EdgeReason::ReadsFrom {
-            let from = self.describe_value_and_key(edge.from);
-            let to = self.describe_value(edge.to);
-            story += &format!(", so {from} comes before {to}");
-        }
+    fn explain_ordering_cycle(
+        &self,
+        edge: &Edge,
+        rest: &[Edge],
+        forced: ListForcedOrders<'_>,
+    ) -> LevelViolation {
+        let mut story = self.explain_order_of_writes(edge, forced);
 
         let others = rest
             .iter()
             .filter(|edge| edge.reason != EdgeReason::ReadsFrom);
         let others: Vec<String> = others
-            .map(|edge| self.explain_ordering_edge(edge))
+            .map(|edge| self.explain_ordering_edge(edge, forced))
             .collect();
 
         if !others.is_empty() {
@@ -133,15 +142,112 @@ impl KeyAccesses<'_> {
         let path = rest
             .iter()
             .flat_map(|edge| [self.find_writing_operation(edge.from), Some(proof(edge))]);
-        LevelViolation::new(
+        let violation = LevelViolation::new(
             story,
             path.chain([self.find_writing_operation(edge.from)])
                 .flatten(),
             proof(edge),
-        )
+        );
+
+        self.add_dependencies(violation, [&[*edge], rest].concat(), forced)
     }
 
-    fn explain_ordering_edge(&self, edge: &Edge) -> String {
+    /// Adds the operations by which the reads of `edges` depend on other writes to their keys, and
+    /// the reasons for the forced orders among them.
+    fn add_dependencies(
+        &self,
+        mut violation: LevelViolation,
+        mut edges: Vec<Edge>,
+        forced: ListForcedOrders<'_>,
+    ) -> LevelViolation {
+        edges.retain(|edge| matches!(edge.reason, EdgeReason::CausalPast(_)));
+        let max_edges = edges.len() + MAX_FORCED_ORDERS;
+        let mut accesses = Vec::new();
+
+        let mut next = 0;
+        while let Some(&edge) = edges.get(next) {
+            next += 1;
+
+            let orders = forced(&edge);
+            if edges.len() + orders.len() > max_edges {
+                violation.story += "; further reads of the process force this order";
+                break;
+            }
+
+            let mut write = edge.from;
+            for order in &orders {
+                accesses.extend(find_causal_path(self, write, order.from));
+                accesses.extend([order.from, order.proof]);
+                write = order.to;
+            }
+            accesses.extend(find_causal_path(self, write, edge.proof));
+
+            if !orders.is_empty() {
+                violation.story += &format!("; {}", self.describe_path(&edge, &orders));
+            }
+
+            for order in orders {
+                if !edges.contains(&order) {
+                    violation.story +=
+                        &format!("; {}", self.explain_order_of_writes(&order, forced));
+                    edges.push(order);
+                }
+            }
+        }
+
+        let mut operations = BTreeSet::new();
+        for access in accesses {
+            operations.insert(self[access].operation as usize);
+            operations.extend(self.find_writing_operation(access));
+        }
+        violation.add_operations(operations)
+    }
+
+    fn describe_path(&self, edge: &Edge, orders: &[Edge]) -> String {
+        let mut steps = Vec::new();
+        let mut write = edge.from;
+
+        for order in orders {
+            if write != order.from {
+                let from = self.describe_value_and_key(order.from);
+                steps.push(format!("causally precedes {from}"));
+            }
+            steps.push(format!("comes before {}", self.describe_value(order.to)));
+            write = order.to;
+        }
+
+        let first = self.describe_value_and_key(edge.from);
+        let steps = steps.join(", which ");
+        let read = self.describe_value_and_key(edge.proof);
+        format!("{first} {steps}, which causally precedes the read of {read}")
+    }
+
+    fn explain_order_of_writes(&self, edge: &Edge, forced: ListForcedOrders<'_>) -> String {
+        let reason = self.explain_ordering_edge(edge, forced);
+        if edge.reason == EdgeReason::ReadsFrom {
+            return reason;
+        }
+
+        let from = self.describe_value_and_key(edge.from);
+        let to = self.describe_value(edge.to);
+        format!("{reason}, so {from} comes before {to}")
+    }
+
+    fn describe_visibility(&self, edge: &Edge, forced: ListForcedOrders<'_>) -> String {
+        if !forced(edge).is_empty() {
+            return "had to be visible to it".to_owned();
+        }
+
+        match find_causal_path(self, edge.from, edge.proof).last() {
+            Some(&read) if read != edge.proof => {
+                let value = self.describe_value_and_key(read);
+                format!("was in its causal past through its read of {value}")
+            }
+            _ => "was in its causal past".to_owned(),
+        }
+    }
+
+    fn explain_ordering_edge(&self, edge: &Edge, forced: ListForcedOrders<'_>) -> String {
         let process = self.describe_process_of_access(edge.proof);
         let from = self.describe_value_and_key(edge.from);
         let to = self.describe_value_and_key(edge.to);
@@ -173,8 +279,9 @@ impl KeyAccesses<'_> {
             }
             EdgeReason::CausalPast(other) => {
                 format!(
-                    "{process} read {to} while {from}, written by {}, was in its causal past",
-                    of(other)
+                    "{process} read {to} while {from}, written by {}, {}",
+                    of(other),
+                    self.describe_visibility(edge, forced)
                 )
             }
             EdgeReason::SessionOrder => {
@@ -221,6 +328,18 @@ impl LevelViolation {
         LevelViolation {
             story,
             operations: others.chain([culprit]).collect(),
+        }
+    }
+
+    /// If `added` has a new operation, all but the culprit are then in the order of the history.
+    fn add_operations(self, mut added: BTreeSet<usize>) -> Self {
+        added.extend(&self.operations);
+
+        match self.operations.last() {
+            Some(&culprit) if added.len() > self.operations.len() => {
+                LevelViolation::new(self.story, added, culprit)
+            }
+            _ => self,
         }
     }
 }

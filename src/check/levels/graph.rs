@@ -34,7 +34,8 @@ pub(super) enum EdgeReason {
     ReadAfterDependentWrite(u32),
     /// A session saw a write that depends on version `from`, and then wrote version `to`.
     WriteAfterDependentWrite(u32),
-    /// The read of version `to` causally depends on the write of version `from`.
+    /// The read of version `to` depends on the write of version `from`: causally, or in causal
+    /// memory also through [`ForcedOrders`](super::forced_orders::ForcedOrders).
     CausalPast(u32),
     SessionOrder,
     ReadsFrom,
@@ -63,6 +64,42 @@ pub(super) fn list_causal_edges(accesses: &KeyAccesses<'_>) -> Vec<Edge> {
     session_order
         .chain(reads.map(|(write, read)| edge(write, read, EdgeReason::ReadsFrom)))
         .collect()
+}
+
+/// Returns the reads by which `write` causally precedes `last`, which may be the last of them. The
+/// path changes its session as rarely as possible, and not at all if the result is empty.
+pub(super) fn find_causal_path(accesses: &KeyAccesses<'_>, write: u32, last: u32) -> Vec<u32> {
+    // The search goes backward, and enters a session at the write of a value that was read.
+    let mut entries = VecDeque::from([(last, NONE)]);
+    let mut later_reads: HashTable<u32, u32> = HashTable::new();
+    let mut searched = vec![0; accesses.sessions.len()];
+
+    while let Some((entry, mut read)) = entries.pop_front() {
+        let session = accesses[entry].session as usize;
+        let end = accesses[entry].position as usize + 1;
+
+        if accesses[write].session as usize == session && write <= entry {
+            let mut reads = Vec::new();
+            while let Some(&later) = later_reads.get(&read) {
+                reads.push(read);
+                read = later;
+            }
+            return reads;
+        }
+
+        let start = searched[session].min(end);
+        searched[session] = searched[session].max(end);
+
+        for &access in &accesses.sessions[session][start..end] {
+            let source = accesses.find_write(access);
+            if accesses[access].is_read && source != NONE {
+                later_reads.insert(access, read);
+                entries.push_back((source, access));
+            }
+        }
+    }
+
+    Vec::new()
 }
 
 /// A write precedes all reads of the written value, except on a causal cycle.

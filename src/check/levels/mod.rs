@@ -17,6 +17,7 @@ mod durability;
 mod explanation;
 mod fenwick;
 mod final_counts;
+mod forced_orders;
 mod graph;
 mod lag;
 mod level;

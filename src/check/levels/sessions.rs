@@ -219,6 +219,7 @@ impl SessionGuaranteeChecker<'_> {
             &contradictions,
             &[],
             &find_return_path,
+            &|_| Vec::new(),
         ))
     }
 
@@ -272,12 +273,17 @@ impl SessionGuaranteeChecker<'_> {
             &[]
         };
 
-        Ok(
-            accesses.explain_violations(level, &contradictions, cyclic_reads, &|edge| {
-                let session = accesses[edge.proof].session as usize;
-                find_cycle_path([&shared.all[..], &by_session[session]].concat(), edge)
-            }),
-        )
+        let find_return_path = |edge: &Edge| {
+            let session = accesses[edge.proof].session as usize;
+            find_cycle_path([&shared.all[..], &by_session[session]].concat(), edge)
+        };
+        Ok(accesses.explain_violations(
+            level,
+            &contradictions,
+            cyclic_reads,
+            &find_return_path,
+            &|_| Vec::new(),
+        ))
     }
 
     fn derive_ordering_constraints(&self, level: Level) -> Result<OrderConstraints, ReachedLimit> {
