@@ -58,6 +58,8 @@ pub struct CheckInput {
     pub counts: OutcomeCounts,
     /// False if every order of the operations is legal.
     pub has_constraints: bool,
+    /// False if the history has only completions. It then allows no check of linearizability.
+    pub(crate) has_real_time: bool,
     pub(super) operations: Vec<HistoryOperation>,
     pub(super) model: Arc<dyn ErasedModel>,
     pub(super) origin: SourceMap,
@@ -123,6 +125,7 @@ impl CheckInput {
             partitions,
             counts,
             has_constraints,
+            has_real_time: !history.lacks_invocations(),
             operations,
             model,
             origin,

@@ -14,7 +14,9 @@ use super::check_transactions::{
     reject_transaction_options,
 };
 use super::check_workloads::check_workload_file;
-use super::history_file::{HistoryFile, suggest_initial_value, suggest_models};
+use super::history_file::{
+    HistoryFile, suggest_initial_value, suggest_models, suggest_unwritten_initial_value,
+};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::base::pluralize;
 use crate::check::workloads::WorkloadAlias;
@@ -89,6 +91,8 @@ const DEFAULT_MEMORY_BYTES: u64 = 2 << 30;
 /// The memory that the checks of objects need beside the history and the search.
 const BYTES_PER_OPERATION: u64 = 400;
 
+pub(super) const NO_REAL_TIME: &str = "the history has no invocations, so real time is not checked";
+
 impl CheckArguments {
     /// Starts the time limit. The function returns false after it has expired.
     pub(super) fn start_timeout(&self) -> impl Fn() -> bool {
@@ -98,6 +102,10 @@ impl CheckArguments {
 
     fn has_analysis(&self) -> bool {
         self.staleness || self.durability
+    }
+
+    fn needs_real_time(&self) -> bool {
+        self.has_analysis() || self.choose_question().is_none()
     }
 
     /// Returns `None` for the plain check of linearizability, and for an analysis without a level.
@@ -198,6 +206,9 @@ fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Res
 
     let (history, operations) = read_history(args, &model)?;
     let mut remarks = args.source.list_parser_assumptions(&history);
+    if history.lacks_invocations() {
+        remarks.push(NO_REAL_TIME.to_owned());
+    }
 
     let versioned = VersionedKv::select(&model, &operations);
     let has_versions = versioned.is_some();
@@ -248,18 +259,9 @@ fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Res
     } else if args.has_analysis() {
         remarks.push("linearizability was not checked; add --level linearizable".to_owned());
     } else {
-        let found = check_linearizability(args, &case, threads, &limits, interrupt)?;
-        if let Some(first) = &found.first_impossible
-            && !has_versions
-            && let Ok(specification) = specification()
-        {
-            remarks.extend(suggest_initial_value(
-                first,
-                case.operations(),
-                specification,
-            ));
-        }
-        report = Some(found);
+        report = Some(check_linearizability(
+            args, &case, threads, &limits, interrupt,
+        )?);
     }
 
     if session.interrupt.is_interrupted() {
@@ -272,6 +274,23 @@ fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Res
     let staleness = measure_staleness(args, &model, &history, &case)?;
     let durability = measure_durability(args, &model, &history, &case)?;
 
+    let ladder = levels.as_ref().map(|levels| &levels.ladder);
+    let report = report
+        .as_ref()
+        .or(levels.as_ref().and_then(|levels| levels.report.as_ref()));
+
+    if !has_versions && let Ok(specification) = specification() {
+        let operations = case.operations();
+        let first = report.and_then(|report| report.first_impossible.as_ref());
+        let mut hint =
+            first.and_then(|first| suggest_initial_value(first, operations, specification));
+
+        if hint.is_none() && (ladder.is_some_and(has_violation) || args.has_analysis()) {
+            hint = suggest_unwritten_initial_value(operations, specification);
+        }
+        remarks.extend(hint);
+    }
+
     let unchecked_nil_reads = specification().map_or(0, |model| {
         model.count_unchecked_nil_reads(case.operations())
     });
@@ -281,7 +300,6 @@ fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Res
 
     remarks.extend(nil_reads_note.clone());
 
-    let ladder = levels.as_ref().map(|levels| &levels.ladder);
     let results = HistoryCheckResults {
         file: &args.source.file,
         model: name,
@@ -291,9 +309,7 @@ fn check_object_file(args: &CheckArguments, session: &mut CommandContext) -> Res
         load_seconds,
         wall_seconds,
         peak_memory_bytes,
-        report: report
-            .as_ref()
-            .or(levels.as_ref().and_then(|levels| levels.report.as_ref())),
+        report,
         level: question
             .zip(ladder)
             .map(|(asked, ladder)| (choose_reported_level(asked, ladder), ladder)),
@@ -327,6 +343,11 @@ fn read_history(
     } else {
         args.source.read_operations(config)?
     };
+
+    if history.lacks_invocations() && args.needs_real_time() {
+        let error = create_error_for_missing_invocations(args, &history);
+        return Err(args.source.describe_history_error(&error));
+    }
 
     if let Ok(specification) = &model.specification
         && let Some(read) = specification.find_read_with_steps(&operations)
@@ -465,6 +486,24 @@ fn measure_durability(
     Ok(Some(durability))
 }
 
+fn create_error_for_missing_invocations(args: &CheckArguments, history: &History) -> HistoryError {
+    let check = if args.staleness {
+        "--staleness"
+    } else if args.durability {
+        "--durability"
+    } else {
+        "linearizability"
+    };
+    let remedy = match guess_transaction_model(history) {
+        Some(model) => format!("check this history with --model {model}"),
+        None => "use --level sequential, a weaker level, or --strongest".to_owned(),
+    };
+
+    let problem =
+        format!("this history has no `invoke`, and {check} needs the start of each operation");
+    history.create_error_at(0, format!("{problem}: {remedy}"))
+}
+
 fn create_error_for_read_with_steps(history: &History, read: &HistoryOperation) -> HistoryError {
     let mut message =
         "this read is a list of steps [f register value]: check it with --model multi-register"
@@ -475,12 +514,15 @@ fn create_error_for_read_with_steps(history: &History, read: &HistoryOperation) 
     history.create_error_at(read.invoked, message)
 }
 
+fn has_violation(ladder: &ConsistencyReport) -> bool {
+    let mut results = ladder.level_results().iter();
+    results.any(|result| result.verdict == Verdict::Invalid)
+}
+
 fn require_evidence_for_levels(ladder: &mut ConsistencyReport, case: &CheckInput) {
-    let has_violation = ladder
-        .level_results()
-        .iter()
-        .any(|result| result.verdict == Verdict::Invalid);
-    if !has_violation && let Some(why) = case.explain_missing_evidence() {
+    if !has_violation(ladder)
+        && let Some(why) = case.explain_missing_evidence()
+    {
         *ladder = ConsistencyReport::new_with_unknown_verdicts(why);
     }
 }

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::check::{CheckArguments, save_page, write_results};
+use super::check::{CheckArguments, NO_REAL_TIME, save_page, write_results};
 use super::check_memory::FreeMemory;
 use super::output::quote_for_shell;
 use super::{CommandContext, CommandError, Result};
@@ -184,7 +184,7 @@ pub(super) fn check_transaction_file(
     let mut default_level = IsolationLevel::default();
     if history.lacks_invocations() {
         default_level = IsolationLevel::StrongSessionSerializable;
-        remarks.push("the history has no invocations, so real time is not checked".to_owned());
+        remarks.push(NO_REAL_TIME.to_owned());
     }
     if levels.is_empty() {
         levels.push(default_level);
@@ -245,7 +245,7 @@ pub(super) fn check_transaction_file(
     if let Some(path) = &args.html
         && memory.admit_page(&history, session)?
     {
-        let operations = history.list_transactions().map_err(invalid)?;
+        let operations = history.list_operations_or_completions().map_err(invalid)?;
         let case = SelectedModel::for_transactions().case(&history, operations);
         let page = render_history_page(&CheckedHistory {
             file: results.file.name,

@@ -12,13 +12,13 @@ use super::compression::{GzipReader, is_gzipped, reject_packed_file};
 use super::line_blocks::{BLOCK_BYTES, ParallelReader};
 use super::output::quote_for_shell;
 use super::{CommandError, Result};
-use crate::base::{SimDuration, decode_text, pluralize};
+use crate::base::{HashTable, SimDuration, decode_text, pluralize};
 use crate::check::workloads::WorkloadChecker;
 use crate::check::{ModelName, ReportedOperation, Specification};
 use crate::history::{
-    Completion, Event, Format, FormatAssumptions, History, HistoryError, HistoryOperation,
-    KeyDetection, Kind, ReaderConfig, ReportSource, is_polysi_text, read_history_with_config,
-    read_polysi, recognize_report, shorten_text, suggest_valid_names,
+    Completion, Event, Format, FormatAssumptions, Function, History, HistoryError,
+    HistoryOperation, KeyDetection, Kind, ReaderConfig, ReportSource, Value, is_polysi_text,
+    read_history_with_config, read_polysi, recognize_report, shorten_text, suggest_valid_names,
 };
 
 const MAX_MESSAGE_LENGTH: usize = 1000;
@@ -123,6 +123,7 @@ impl HistoryFile {
     }
 
     /// If the file is large, the history may lack its events. The operations are the same.
+    /// The history may have no invocations.
     pub(super) fn read_operations(
         &self,
         config: ReaderConfig,
@@ -155,15 +156,9 @@ impl HistoryFile {
         config: ReaderConfig,
     ) -> Result<(History, Vec<HistoryOperation>)> {
         let history = self.read_with_config(config)?;
-        let operations = history.operations().map_err(|mut error| {
-            if history.lacks_invocations() {
-                error.message += "\nonly transactions can be checked without invocations";
-                if let Some(model) = guess_transaction_model(&history) {
-                    error.message += &format!(": check this history with --model {model}");
-                }
-            }
-            self.describe_history_error(&error)
-        })?;
+        let operations = history
+            .list_operations_or_completions()
+            .map_err(|error| self.describe_history_error(&error))?;
 
         Ok((history, operations))
     }
@@ -621,28 +616,20 @@ pub(super) fn suggest_models_of_functions(history: &History, supported: &[&str])
     format!("; all functions of this history are those of {options}")
 }
 
-/// A value that was read, but never written, may be the initial value.
+/// The value of the first impossible read may be the initial value, if no write precedes the read.
 pub(super) fn suggest_initial_value(
     first: &ReportedOperation,
     operations: &[HistoryOperation],
-    Specification { model, initial, .. }: &Specification,
+    specification: &Specification,
 ) -> Option<String> {
-    let has_values = matches!(
-        model,
-        ModelName::Register | ModelName::CasRegister | ModelName::Kv
-    );
-    if !has_values || !initial.is_nil() {
+    if !may_lack_initial_value(specification) {
         return None;
     }
 
     let impossible = operations
         .iter()
         .find(|operation| operation.returned == Some(first.index))?;
-    let value = match impossible.f.name() {
-        "read" | "get" => &impossible.output,
-        "cas" => impossible.input.as_pair()?.0,
-        _ => return None,
-    };
+    let value = find_observed_value(impossible)?;
 
     let earlier = operations
         .iter()
@@ -655,10 +642,7 @@ pub(super) fn suggest_initial_value(
         if operation.f.is_read() {
             return is_ok && operation.returned < impossible.returned && operation.output != *value;
         }
-        let new_value = match operation.f.name() {
-            "cas" => operation.input.as_pair().map(|(_, new)| new),
-            _ => Some(&operation.input),
-        };
+        let new_value = find_new_value(operation);
         (is_ok && operation.returned < Some(impossible.invoked)) || new_value == Some(value)
     };
 
@@ -666,11 +650,71 @@ pub(super) fn suggest_initial_value(
         return None;
     }
 
+    Some(format_initial_value_hint(value))
+}
+
+/// Like [`suggest_initial_value`], but ignores real time. All values that are read from a key
+/// without a write to this key must be the same.
+pub(super) fn suggest_unwritten_initial_value(
+    operations: &[HistoryOperation],
+    specification: &Specification,
+) -> Option<String> {
+    if !may_lack_initial_value(specification) {
+        return None;
+    }
+
+    let mut written = HashTable::new();
+    for operation in operations {
+        // A read of a string can return the concatenation of several writes.
+        if operation.f == Function::Append {
+            return None;
+        }
+
+        if let Some(value) = find_new_value(operation) {
+            written.insert((&operation.key, value), ());
+        }
+    }
+
+    let mut unwritten = operations.iter().filter_map(|operation| {
+        let value = find_observed_value(operation)?;
+        (!written.contains(&(&operation.key, value))).then_some(value)
+    });
+
+    let value = unwritten.next()?;
+    let is_only_value = unwritten.all(|other| other == value);
+    let is_empty = value.is_nil() || *value == Value::from("");
+    (is_only_value && !is_empty).then(|| format_initial_value_hint(value))
+}
+
+fn may_lack_initial_value(Specification { model, initial, .. }: &Specification) -> bool {
+    let has_values = matches!(
+        model,
+        ModelName::Register | ModelName::CasRegister | ModelName::Kv
+    );
+    has_values && initial.is_nil()
+}
+
+fn find_observed_value(operation: &HistoryOperation) -> Option<&Value> {
+    match operation.f {
+        _ if operation.outcome != Completion::Ok => None,
+        Function::Read | Function::Get => Some(&operation.output),
+        Function::Cas => operation.input.as_pair().map(|(old, _)| old),
+        _ => None,
+    }
+}
+
+fn find_new_value(operation: &HistoryOperation) -> Option<&Value> {
+    match operation.f {
+        Function::Read | Function::Get => None,
+        Function::Cas => operation.input.as_pair().map(|(_, new)| new),
+        _ => Some(&operation.input),
+    }
+}
+
+fn format_initial_value_hint(value: &Value) -> String {
     let shown = value.to_short_text();
     let quoted = quote_for_shell(&shown);
-    Some(format!(
-        "{shown} is read before any write: if it is the initial value, add --initial {quoted}"
-    ))
+    format!("{shown} is read before any write: if it is the initial value, add --initial {quoted}")
 }
 
 #[cfg(test)]

@@ -72,7 +72,9 @@ impl History {
 
     /// Like [`History::operations`], but accepts a history of only completions, as Elle does. Each
     /// completion then also stands for its invocation.
-    pub(crate) fn list_transactions(&self) -> Result<Vec<HistoryOperation>, HistoryError> {
+    pub(crate) fn list_operations_or_completions(
+        &self,
+    ) -> Result<Vec<HistoryOperation>, HistoryError> {
         if !self.lacks_invocations() {
             return self.operations();
         }

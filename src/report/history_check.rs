@@ -97,7 +97,10 @@ impl HistoryCheckResults<'_> {
             (Some((_, ladder)), _) if self.lists_all_levels => {
                 // If any level holds, only a limit can leave a weak level open.
                 let is_supported = !ladder.strongest().is_empty();
-                let mut results = ladder.level_results().iter();
+                let is_checked = |one: &&LevelResult| {
+                    one.level != Level::Linearizable || self.case.has_real_time
+                };
+                let mut results = ladder.level_results().iter().filter(is_checked);
                 results.any(|one| is_open(one) || (is_supported && one.verdict == Verdict::Unknown))
             }
             (Some((result, _)), _) => is_open(result),

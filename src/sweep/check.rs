@@ -348,6 +348,10 @@ impl<'c> LevelChecks<'c> {
     }
 
     fn check_linearizability(&mut self, question: Verbosity) -> io::Result<()> {
+        if !self.case.has_real_time {
+            return Ok(());
+        }
+
         let report = check_history(
             self.case,
             question,

@@ -206,3 +206,154 @@ fn results_of_versioned_puts_are_judged() {
         check(&create_versioned_history(operations), "--model kv", code);
     }
 }
+
+/// Converts operations such as `0 write a 5`, separated by semicolons, to events of these `types`.
+fn format_events(operations: &str, types: &[&str]) -> String {
+    let mut lines = String::new();
+    for operation in operations.split(';') {
+        let [process, f, key, value] = Vec::from_iter(operation.split_whitespace())[..] else {
+            panic!("expected four words: {operation}");
+        };
+
+        for &kind in types {
+            let value = if (kind, f) == ("invoke", "read") {
+                "null"
+            } else {
+                value
+            };
+            lines += &format!(
+                "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":\"{key}\",\"value\":{value}}}\n"
+            );
+        }
+    }
+
+    lines
+}
+
+const MISSED_WRITE: &str = "0 write a 5; 0 write b 6; 1 read b 6; 1 read a null";
+const READ_BEFORE_WRITE: &str = "1 read a 5; 0 write a 5";
+
+#[test]
+fn levels_without_real_time_need_no_invocations() {
+    let history = format_events(MISSED_WRITE, &["ok"]);
+    assert_says(&history, "--level causal", 1, "Violated: causal");
+    assert_says(
+        &history,
+        "--level causal --html",
+        1,
+        "real time is not checked",
+    );
+
+    let list_verdicts = |history: &str| {
+        let json = check_as_json(history, "--strongest", 0);
+        let levels = json["levels"].as_array().unwrap().iter();
+        Vec::from_iter(levels.map(|level| level["verdict"].clone()))
+    };
+
+    for operations in [
+        MISSED_WRITE,
+        READ_BEFORE_WRITE,
+        "0 write a 1; 1 read a null",
+        "0 write a 1; 0 read b null; 1 write b 2; 1 read a null",
+        "0 write a 1; 0 read a 2; 1 write a 2; 1 read a 1",
+        "2 read a 3; 2 read a 1; 1 cas a [1,3]; 0 write a 1",
+    ] {
+        let complete = list_verdicts(&format_events(operations, &["invoke", "ok"]));
+        let found = list_verdicts(&format_events(operations, &["ok"]));
+        assert_eq!(found[1..], complete[1..], "{operations}");
+
+        let linearizable = if found[1] == "valid" {
+            "unknown"
+        } else {
+            "invalid"
+        };
+        assert_eq!(found[0], linearizable, "{operations}");
+    }
+}
+
+#[test]
+fn sequential_check_without_invocations_takes_repeated_values() {
+    let valid = "1 read a 1; 1 read a 2; 1 read a 1; 0 write a 1; 0 write a 2; 0 write a 1";
+    check(&format_events(valid, &["ok"]), "--level sequential", 0);
+
+    let invalid = format!("{valid}; 1 read a 2");
+    check(
+        &format_events(&invalid, &["ok"]),
+        "--level sequential --html",
+        1,
+    );
+}
+
+#[test]
+fn checks_of_real_time_reject_a_history_without_invocations() {
+    let history = format_events(READ_BEFORE_WRITE, &["ok"]);
+    for options in [
+        "",
+        "--level linearizable",
+        "--level causal --staleness",
+        "--durability",
+    ] {
+        assert_says(&history, options, 2, "use --level sequential");
+    }
+
+    let mixed = history + &format_events("2 read a 5", &["invoke", "ok"]);
+    assert_says(&mixed, "--level causal", 2, "process 1 has no `invoke`");
+}
+
+#[test]
+fn completions_can_have_their_keys_in_their_values() {
+    let history = "{:process 0 :type :info :f :write :value [1 5]}
+                   {:process 1 :type :ok :f :read :value [1 5]}
+                   {:process 1 :type :ok :f :read :value [2 nil]}";
+    assert_says(history, "--level causal", 0, "read as [key value]");
+
+    let stale = history.replace("[2 nil]", "[1 nil]");
+    assert_says(&stale, "--level causal", 1, "initial value of key 1");
+}
+
+#[test]
+fn each_level_suggests_the_initial_value() {
+    const HINT: &str = "add --initial 0";
+    let operations = "0 read a 0; 0 write a 5; 1 read a 5; 1 read b 0";
+
+    for types in [&["invoke", "ok"][..], &["ok"]] {
+        let history = format_events(operations, types);
+        for options in ["--level causal", "--level sequential", "--strongest"] {
+            assert_says(&history, options, 1, HINT);
+            check(&history, &format!("{options} --initial 0"), 0);
+        }
+    }
+
+    let history = format_events(operations, &["invoke", "ok"]);
+    assert_says(&history, "--durability", 1, HINT);
+
+    for other in ["1 read c 7", "1 read c null"] {
+        let history = format_events(&format!("{operations}; {other}"), &["ok"]);
+        assert!(
+            !check(&history, "--level causal", 1).contains(HINT),
+            "{other}"
+        );
+    }
+}
+
+/// The write of the door is not in the causal past of its read. Later reads force the order.
+#[test]
+fn causal_explanation_has_the_reads_that_force_an_order() {
+    let operations = "0 write door 1; 0 write lamp 2; 0 write bell 3; 2 write fan 9;
+                      1 write lamp 4; 1 read door null; 1 read fan 9; 1 read bell 3; 1 read lamp 4";
+    let json = check_as_json(&format_events(operations, &["ok"]), "--level causal", 1);
+    let example = &json["examples"][0];
+
+    assert_eq!(
+        example["story"].as_str().unwrap().replace('"', ""),
+        "process 1 read the initial value of key door while 1 of key door, written by process 0, \
+         had to be visible to it, although 1 is newer; 1 of key door causally precedes 2 of key \
+         lamp, which comes before 4, which causally precedes the read of the initial value of key \
+         door; process 1 read 4 of key lamp while 2 of key lamp, written by process 0, was in its \
+         causal past through its read of 3 of key bell, so 2 of key lamp comes before 4"
+    );
+
+    let listed = example["operations"].as_array().unwrap().iter();
+    let lines = Vec::from_iter(listed.map(|operation| operation["line"].clone()));
+    assert_eq!(lines, [1, 2, 3, 5, 8, 9, 6]);
+}

@@ -78,7 +78,7 @@ impl Transaction {
 impl<'h> Transactions<'h> {
     pub(super) fn new(history: &'h History, check: &IsolationCheck) -> Result<Self, HistoryError> {
         let model = check.model;
-        let operations = history.list_transactions()?;
+        let operations = history.list_operations_or_completions()?;
         let mut transactions = Transactions {
             history,
             model,

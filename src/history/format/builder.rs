@@ -407,8 +407,15 @@ pub(super) fn apply_config(
     mut history: History,
     config: ReaderConfig,
 ) -> Result<History, HistoryError> {
-    let has_recognised_keys =
-        config.keys == KeyDetection::Recognised && has_key_value_pairs(&history.events);
+    let has_pairs = || {
+        if history.lacks_invocations() {
+            have_completions_key_value_pairs(&history.events)
+        } else {
+            has_key_value_pairs(&history.events)
+        }
+    };
+
+    let has_recognised_keys = config.keys == KeyDetection::Recognised && has_pairs();
     if has_recognised_keys || config.keys == KeyDetection::Independent {
         split_keys_from_values(&mut history)?;
         history.remarks.has_recognised_keys = has_recognised_keys;
@@ -442,6 +449,20 @@ fn has_key_value_pairs(events: &[Event]) -> bool {
     shows_keys && reads.all(is_key_and_nil) && events.iter().all(may_be_pair)
 }
 
+/// Without invocations, the reads and writes of registers must all have a pair as their value.
+fn have_completions_key_value_pairs(events: &[Event]) -> bool {
+    use Function::{Cas, Get, Put, Read, Write};
+    let is_pair = |event: &Event| {
+        // A list of two steps, such as `[[r 1 2] [r 3 4]]`, has no key.
+        let has_steps = matches!(event.value.elements_of_list(), [Value::List(_), ..]);
+        let is_access = matches!(event.f, Read | Write | Cas | Get | Put);
+        is_access && event.key.is_none() && has_key_in_value(event) && !has_steps
+    };
+
+    let mut results = events.iter().filter(|event| event.kind == Kind::Ok);
+    results.clone().any(|event| event.f.is_read()) && results.all(is_pair)
+}
+
 pub(super) fn has_key_in_value(event: &Event) -> bool {
     event.value.as_pair().is_some() || extract_flat_cas(event).is_some()
 }
@@ -465,6 +486,7 @@ fn extract_key_and_value(event: &Event) -> Option<(Value, Value)> {
 }
 
 fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
+    let lacks_invocations = history.lacks_invocations();
     let mut open: HashTable<u64, Value> = HashTable::new();
     for index in 0..history.events.len() {
         let event = &mut history.events[index];
@@ -476,7 +498,9 @@ fn split_keys_from_values(history: &mut History) -> Result<(), HistoryError> {
         // `[:timeout 3]`.
         let has_value = matches!(event.kind, Kind::Invoke | Kind::Ok);
         match extract_key_and_value(event) {
-            Some((key, value)) if has_value || open.get(&event.process) == Some(&key) => {
+            Some((key, value))
+                if has_value || lacks_invocations || open.get(&event.process) == Some(&key) =>
+            {
                 if event.kind == Kind::Invoke {
                     open.insert(event.process, key.clone());
                 }
