@@ -61,6 +61,8 @@ pub use primary_secondary::{AcknowledgementMode, PrimarySecondaryEvent, PrimaryS
 pub(crate) use registers::WriteLog;
 pub use registers::{Incarnation, RegisterEvent, RegisterMonitors, Tag};
 pub use roles::RoleMonitors;
+#[cfg(feature = "epaxos")]
+pub(crate) use slots::{CHOSEN_BY_QUORUM, MONOTONE_ACCEPTORS, ONE_PROPOSAL};
 pub use slots::{SlotEvent, SlotMonitors};
 pub(crate) use state_events::{StateEffect, StateEvent, ValueVersion};
 pub use state_machines::CONVERGENCE;
@@ -165,6 +167,12 @@ pub trait Monitor<O> {
     /// this function.
     fn summarize(&self, event: &O) -> ObservationSummary {
         ObservationSummary::new(event)
+    }
+
+    /// If false, no summary has a state event, so the check `durable-state` needs none.
+    #[doc(hidden)]
+    fn has_state_events(&self) -> bool {
+        true
     }
 
     /// By the end of a run, each node must apply all entries that any node applied before the time

@@ -89,7 +89,7 @@ const ONE_VALUE: CheckSpec = CheckSpec {
     doc: "No slot has two chosen values.",
 };
 
-const ONE_PROPOSAL: CheckSpec = CheckSpec {
+pub(crate) const ONE_PROPOSAL: CheckSpec = CheckSpec {
     name: "one-value-per-ballot",
     doc: "In each ballot, a slot has at most one proposed value.",
 };
@@ -99,12 +99,12 @@ const CHOSEN_SURVIVES: CheckSpec = CheckSpec {
     doc: "Once a value is chosen for a slot, no acceptor accepts another value for that slot in a later ballot.",
 };
 
-const CHOSEN_BY_QUORUM: CheckSpec = CheckSpec {
+pub(crate) const CHOSEN_BY_QUORUM: CheckSpec = CheckSpec {
     name: "chosen-by-quorum",
     doc: "Every acceptor in the quorum for a chosen value has accepted this value in the same ballot.",
 };
 
-const MONOTONE_ACCEPTORS: CheckSpec = CheckSpec {
+pub(crate) const MONOTONE_ACCEPTORS: CheckSpec = CheckSpec {
     name: "acceptor-monotonicity",
     doc: "An acceptor never promises or accepts a ballot below its promise, even after a restart.",
 };

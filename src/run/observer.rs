@@ -12,7 +12,7 @@ use crate::base::{JournalId, LinkId, NodeId, SimDuration, SimTime};
 use crate::engine::{Happening, LossCause, Observer, ResumedCause, World};
 use crate::faults::{FaultAction, MessageEffect};
 use crate::history;
-use crate::monitor::{LeaseHolder, Monitor};
+use crate::monitor::{LeaseHolder, Monitor, ObservationSummary};
 use crate::process::{Boot, Client, Process};
 
 pub(super) struct RunObserver<'w, M> {
@@ -161,7 +161,15 @@ impl<M> RunObserver<'_, M> {
             None => monitor.observe(at, node, observation),
         }
 
-        let summary = &|| monitor.summarize(observation);
+        // The subjects of a summary are text, which is slow to make.
+        let needs_summary = log.details.is_some() || monitor.has_state_events();
+        let summary = &|| {
+            if needs_summary {
+                monitor.summarize(observation)
+            } else {
+                ObservationSummary::new(&())
+            }
+        };
         log.forward_observation(
             at,
             node,

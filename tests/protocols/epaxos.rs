@@ -9,6 +9,7 @@ use atropos::registry;
 use atropos::run::Outcome;
 
 use crate::shipped;
+use crate::support::read_file;
 use crate::wan::{round_trips, rtt, to_others};
 
 fn run(name: &str, set: &[&str]) -> Outcome {
@@ -122,6 +123,20 @@ fn crashes_cause_recoveries_and_snapshots() {
     for counter in ["instances_recovered", "snapshots_fetched"] {
         assert!(count(&outcome, counter) > 0, "{counter}");
     }
+}
+
+#[test]
+fn only_the_rule_of_waiting_ends_a_cycle_of_recoveries() {
+    let outcome = run("epaxos/waiting-recoveries", &[]);
+    assert_eq!(outcome.verdict, Verdict::Valid);
+    assert_eq!(count(&outcome, "instances_recovered"), 2);
+    assert_eq!(count(&outcome, "no_ops"), 1);
+
+    let text = read_file("scenarios/epaxos/waiting-recoveries.toml")
+        + "[[faults]]\nkind = 'drop'\nmessage = 'Waiting'\nat = '0s'\ncount = 10_000";
+    let scenario = shipped::read_as("test", &text, &[]).remove(0).scenario;
+    let stuck = registry::run(&scenario, Seed(0), &mut ());
+    assert_eq!(count(&stuck, "instances_recovered"), 0);
 }
 
 /// Returns the client and the key of each operation of six clients in three regions.

@@ -3,7 +3,7 @@
 //! A node truncates without asking its peers, so a failed peer costs no memory. A lagging node
 //! fetches the commits that it has missed, or the store if they are truncated.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
 use super::instance::{Decision, Frontier, Instance, InstanceId};
 use super::message::{DiskRecord, Message, Piece};
@@ -43,15 +43,15 @@ impl EPaxos {
 
     fn take_snapshot(&mut self, ctx: &mut Context<Self>) {
         let executed = self.log.executed;
-        let store = self.store.clone();
+        let store = Rc::new(self.store.clone());
 
         let mut records = vec![DiskRecord::Snapshot {
             store,
             executed: Box::new(executed),
         }];
         for (id, entry) in self.log.list_after(executed) {
-            if entry.instance != Instance::default() {
-                let instance = Arc::new(entry.instance);
+            if *entry.instance != Instance::default() {
+                let instance = Rc::clone(&entry.instance);
                 records.push(DiskRecord::Instance { id, instance });
             }
         }

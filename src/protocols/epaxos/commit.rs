@@ -209,7 +209,7 @@ impl EPaxos {
             return;
         }
 
-        entry.instance.promised = ballot;
+        entry.edit_instance().promised = ballot;
         entry.age = 0;
 
         if self
@@ -253,7 +253,7 @@ impl EPaxos {
                 FastVote::Never => false,
             };
 
-            let instance = &mut self.log.entry(id).instance;
+            let instance = self.log.entry(id).edit_instance();
             instance.phase = Phase::PreAccepted { is_fast_vote };
             instance.decision = proposal.with_deps(deps);
             instance.proposal = Some(*proposal);
@@ -265,6 +265,7 @@ impl EPaxos {
         }
 
         let deps = self.log.entry(id).instance.decision.deps;
+        ctx.observe(Event::PreAccepted { id });
         self.send(id.leader, Message::PreAccepted { id, deps }, ctx);
     }
 
@@ -340,22 +341,23 @@ impl EPaxos {
             return;
         }
 
-        let instance = &mut self.log.entry(id).instance;
-        if (instance.phase, &instance.decision) != (Phase::Accepted(ballot), decision) {
+        let entry = self.log.entry(id);
+        if (entry.instance.phase, &entry.instance.decision) != (Phase::Accepted(ballot), decision) {
+            let instance = entry.edit_instance();
             instance.phase = Phase::Accepted(ballot);
             instance.decision = *decision;
 
             self.save(id, ctx);
-            ctx.observe(Event::Accepted {
-                id,
-                ballot,
-                decision: *decision,
-            });
             if from != self.id {
                 ctx.report_moment(&STORED, Some(from));
             }
         }
 
+        ctx.observe(Event::Accepted {
+            id,
+            ballot,
+            decision: *decision,
+        });
         self.send(from, Message::Accepted { id, ballot }, ctx);
     }
 
@@ -452,7 +454,7 @@ impl EPaxos {
         path: Option<Path>,
         ctx: &mut Context<Self>,
     ) -> Option<Command> {
-        let instance = &mut self.log.entry(id).instance;
+        let instance = self.log.entry(id).edit_instance();
         assert!(!instance.is_committed(), "a node commits {id:?} once");
 
         let proposal = instance.proposal.take();

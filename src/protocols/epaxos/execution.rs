@@ -44,7 +44,8 @@ impl EPaxos {
 
         // Row by row, the first commands would each search much of the log.
         let mut ids: Vec<InstanceId> = committed.map(|(id, _)| id).collect();
-        ids.sort_unstable();
+        // Unlike `sort_unstable`, this function only merges the rows.
+        ids.sort();
 
         for id in ids {
             self.execute_after_commit(id, ctx);

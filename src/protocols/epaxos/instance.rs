@@ -47,7 +47,9 @@ impl Frontier {
     }
 
     pub(super) fn covers(&self, other: &Frontier) -> bool {
-        self.union(other) == *self
+        // Without an early exit, the compiler compares several rows at once.
+        let rows = self.0.iter().zip(&other.0);
+        rows.fold(true, |covers, (own, theirs)| covers & (own >= theirs))
     }
 
     pub(super) fn insert(&mut self, id: InstanceId) {
@@ -188,7 +190,7 @@ impl Instance {
 
     /// The instance commits either this operation or a no-op.
     pub(super) fn operation(&self) -> Option<Operation> {
-        let proposed = self.proposal.as_ref().map(|proposal| proposal.command);
-        Some(self.decision.command.or(proposed)?.operation)
+        let proposed = self.proposal.as_ref().map(|proposal| &proposal.command);
+        Some(self.decision.command.as_ref().or(proposed)?.operation)
     }
 }

@@ -1,6 +1,7 @@
 //! The rows of instances that a node has in memory.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 use super::instance::{Frontier, Instance, InstanceId};
 use crate::base::NodeId;
@@ -13,16 +14,24 @@ pub(super) struct Log {
     /// Later instances can be executed too, because commands of different keys commute.
     pub(super) executed: Frontier,
     pub(super) committed: Frontier,
+    /// The instance of each new entry.
+    initial: Rc<Instance>,
 }
 
-#[derive(Default)]
 pub(super) struct Entry {
-    pub(super) instance: Instance,
+    /// Shared with its record on the disk, so that a restart copies no instance.
+    pub(super) instance: Rc<Instance>,
     pub(super) is_executed: bool,
     /// The ticks without a commit since the latest new ballot.
     pub(super) age: u32,
     /// Committed instances whose execution waits for the commit or the execution of this one.
     pub(super) waiters: Vec<InstanceId>,
+}
+
+impl Entry {
+    pub(super) fn edit_instance(&mut self) -> &mut Instance {
+        Rc::make_mut(&mut self.instance)
+    }
 }
 
 impl Log {
@@ -32,6 +41,7 @@ impl Log {
             truncated: Frontier::default(),
             executed: Frontier::default(),
             committed: Frontier::default(),
+            initial: Rc::default(),
         }
     }
 
@@ -49,13 +59,19 @@ impl Log {
     }
 
     /// Extends the row if necessary.
+    #[inline]
     pub(super) fn entry(&mut self, id: InstanceId) -> &mut Entry {
         assert!(!self.truncated.contains(id), "{id:?} is truncated");
 
         let position = (id.number - self.truncated.get(id.leader) - 1) as usize;
         let row = &mut self.rows[id.leader.index()];
         while row.len() <= position {
-            row.push_back(Entry::default());
+            row.push_back(Entry {
+                instance: Rc::clone(&self.initial),
+                is_executed: false,
+                age: 0,
+                waiters: Vec::new(),
+            });
         }
         &mut row[position]
     }

@@ -1,6 +1,6 @@
 //! The messages, requests and disk records of EPaxos, and their sizes.
 
-use std::sync::Arc;
+use std::rc::Rc;
 
 use super::instance::{Decision, Frontier, Instance, InstanceId, Proposal, is_write};
 use super::store::Store;
@@ -125,15 +125,15 @@ pub(super) struct Piece {
     pub(super) executed: Frontier,
 }
 
+/// Each restart copies all records, so they are small.
 #[derive(Clone, Hash, Debug)]
 pub(super) enum DiskRecord {
-    /// The checks of restarts copy all records often.
     Instance {
         id: InstanceId,
-        instance: Arc<Instance>,
+        instance: Rc<Instance>,
     },
     Snapshot {
-        store: Store,
+        store: Rc<Store>,
         executed: Box<Frontier>,
     },
 }

@@ -30,5 +30,6 @@ mod recovery;
 mod store;
 #[cfg(test)]
 mod tests;
+mod votes;
 
 pub(super) use protocol::PROTOCOL;

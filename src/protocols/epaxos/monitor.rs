@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::instance::{Decision, Frontier, InstanceId, Phase, is_write};
+use super::votes::Votes;
 use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime};
 use crate::monitor::{
-    CommitPaths, Evidence, Monitor, ObservationId, ObservationSummary, Observations, Subject,
-    Violations,
+    CHOSEN_BY_QUORUM, CommitPaths, Evidence, MONOTONE_ACCEPTORS, Monitor, ONE_PROPOSAL,
+    ObservationId, ObservationSummary, Observations, Subject, Violations,
 };
+use crate::replication::quorum::majority_size;
 
 const AGREEMENT: CheckSpec = CheckSpec {
     name: "instance-agreement",
@@ -25,11 +27,22 @@ const EXECUTION_ORDER: CheckSpec = CheckSpec {
     doc: "All nodes execute a command after the same writes of its key.",
 };
 
-pub(super) const CHECKS: &[CheckSpec] = &[AGREEMENT, VISIBILITY, EXECUTION_ORDER];
+pub(super) const CHECKS: &[CheckSpec] = &[
+    AGREEMENT,
+    VISIBILITY,
+    EXECUTION_ORDER,
+    ONE_PROPOSAL,
+    CHOSEN_BY_QUORUM,
+    MONOTONE_ACCEPTORS,
+];
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) enum Event {
     Proposed {
+        id: InstanceId,
+    },
+    /// A node reports a vote whenever it sends it, because a crash can drop the first report.
+    PreAccepted {
         id: InstanceId,
     },
     Promised {
@@ -82,11 +95,12 @@ pub(super) struct InstanceMonitor {
     violations: Violations,
 }
 
-/// The first commit and the first execution of an instance, each with its node.
 #[derive(Clone, Default)]
 struct InstanceFacts {
+    /// The first commit and the first execution, each with its node.
     commit: Option<(NodeId, Decision)>,
     execution: Option<(NodeId, Frontier)>,
+    votes: Votes,
 }
 
 impl InstanceMonitor {
@@ -116,6 +130,93 @@ impl InstanceMonitor {
     fn find_commit(&self, wanted: InstanceId) -> Option<ObservationId> {
         self.earlier
             .find_first(|_, event| matches!(event, Event::Committed { id, .. } if *id == wanted))
+    }
+
+    /// `kind` and `action` describe the step of `node` in `ballot`.
+    fn check_promise(
+        &mut self,
+        at: SimTime,
+        node: NodeId,
+        (id, ballot): (InstanceId, Ballot),
+        (kind, action): (&'static str, &str),
+    ) {
+        let promised = self.find_facts(id).votes.raise_promise(node, ballot);
+        if promised <= ballot {
+            return;
+        }
+
+        let message = format!(
+            "{node} {action} ballot {ballot:?} of instance {id:?} after it promised ballot \
+             {promised:?}"
+        );
+        let promise = self.earlier.find_first(|own, event| match *event {
+            Event::Promised { id: of, ballot, .. } | Event::Accepted { id: of, ballot, .. } => {
+                (own, of, ballot) == (node, id, promised)
+            }
+            _ => false,
+        });
+        let evidence = Evidence::new(kind, message)
+            .with_nodes([node])
+            .with_clash(promise);
+
+        self.violations
+            .record(at, MONOTONE_ACCEPTORS, Err(evidence));
+    }
+
+    fn check_proposal(
+        &mut self,
+        node: NodeId,
+        id: InstanceId,
+        ballot: Ballot,
+        decision: &Decision,
+    ) -> Result<(), Evidence> {
+        let Err(known) = self
+            .find_facts(id)
+            .votes
+            .add_acceptance(node, ballot, decision)
+        else {
+            return Ok(());
+        };
+
+        let message = format!(
+            "{node} accepts {decision:?} in ballot {ballot:?} of instance {id:?}, which already \
+             has {known:?}"
+        );
+        let first = self.earlier.find_first(|_, event| {
+            matches!(*event, Event::Accepted { id: of, ballot: own, .. } if (of, own) == (id, ballot))
+        });
+
+        Err(Evidence::new("second-value", message)
+            .with_nodes([node])
+            .with_clash(first))
+    }
+
+    /// The size of a fast quorum is a choice of the protocol, which `AGREEMENT` judges.
+    fn check_quorum(
+        &mut self,
+        node: NodeId,
+        id: InstanceId,
+        path: Path,
+        decision: &Decision,
+    ) -> Result<(), Evidence> {
+        let nodes = self.rows.len();
+        let votes = &self.find_facts(id).votes;
+        let (count, action) = match path {
+            Path::Fast => (votes.count_pre_accepts(), "pre-accepted it"),
+            Path::Slow | Path::Recovery => (
+                votes.count_acceptances(decision),
+                "accepted it in one ballot",
+            ),
+        };
+        if count >= majority_size(nodes) {
+            return Ok(());
+        }
+
+        let message = format!(
+            "{node} commits {decision:?} in instance {id:?}, but only {count} of {nodes} nodes \
+             {action}"
+        );
+        Err(Evidence::new("missing-acceptance", message).with_nodes([node]))
     }
 
     fn check_agreement(
@@ -237,11 +338,48 @@ impl Monitor<Event> for InstanceMonitor {
         self.measure_latency(at, node, event);
 
         match *event {
+            Event::PreAccepted { id } => {
+                self.check_promise(
+                    at,
+                    node,
+                    (id, Ballot::NONE),
+                    ("lower-acceptance", "pre-accepts in"),
+                );
+                self.find_facts(id).votes.add_pre_accept(node);
+            }
+            Event::Promised { id, ballot, .. } => {
+                self.check_promise(at, node, (id, ballot), ("lower-promise", "promises"));
+            }
+            Event::Accepted {
+                id,
+                ballot,
+                ref decision,
+            } => {
+                self.check_promise(at, node, (id, ballot), ("lower-acceptance", "accepts in"));
+
+                let proposal = self.check_proposal(node, id, ballot, decision);
+                self.violations.record(at, ONE_PROPOSAL, proposal);
+            }
             Event::Committed {
                 id,
                 path,
                 ref decision,
             } => {
+                // A recovery takes the promise of the leader for the end of the fast path.
+                if path == Some(Path::Fast) {
+                    self.check_promise(
+                        at,
+                        node,
+                        (id, Ballot::NONE),
+                        ("lower-commit", "takes the fast path in"),
+                    );
+                }
+
+                if let Some(path) = path {
+                    let quorum = self.check_quorum(node, id, path, decision);
+                    self.violations.record(at, CHOSEN_BY_QUORUM, quorum);
+                }
+
                 if self.find_facts(id).commit.is_none() {
                     self.recoveries += u64::from(path == Some(Path::Recovery));
                     match decision.command {
@@ -267,7 +405,7 @@ impl Monitor<Event> for InstanceMonitor {
                 self.violations.record(at, EXECUTION_ORDER, order);
             }
             Event::InstalledSnapshot { .. } => self.snapshots += 1,
-            Event::Proposed { .. } | Event::Promised { .. } | Event::Accepted { .. } => {}
+            Event::Proposed { .. } => {}
         }
     }
 
@@ -284,12 +422,17 @@ impl Monitor<Event> for InstanceMonitor {
 
         match event {
             Event::Proposed { id }
+            | Event::PreAccepted { id }
             | Event::Promised { id, .. }
             | Event::Accepted { id, .. }
             | Event::Committed { id, .. }
             | Event::Executed { id, .. } => summary.with_subject(Subject::new("instance", id)),
             Event::InstalledSnapshot { .. } => summary,
         }
+    }
+
+    fn has_state_events(&self) -> bool {
+        false
     }
 
     fn protocol_counters(&self) -> Vec<(&'static str, u64)> {

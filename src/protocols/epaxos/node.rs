@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use super::catch_up::CatchUp;
 use super::commit::Attempt;
@@ -75,9 +75,9 @@ impl Process for EPaxos {
         node.catch_up.records = journal.records.len();
         for record in journal.records {
             match record {
-                DiskRecord::Instance { id, instance } => node.log.entry(id).instance = *instance,
+                DiskRecord::Instance { id, instance } => node.log.entry(id).instance = instance,
                 DiskRecord::Snapshot { store, executed } => {
-                    node.store = store;
+                    node.store = Rc::unwrap_or_clone(store);
                     node.log.truncate(&executed);
                 }
             }
@@ -278,7 +278,7 @@ impl EPaxos {
 
     /// Persists a changed instance. Later commands with its key will depend on it.
     pub(super) fn save(&mut self, id: InstanceId, ctx: &mut Context<Self>) {
-        let instance = Arc::new(self.log.entry(id).instance);
+        let instance = Rc::clone(&self.log.entry(id).instance);
         if let Some(operation) = instance.operation() {
             self.find_uses(operation.key()).insert(id, operation);
         }

@@ -16,6 +16,8 @@ pub(super) struct Peers {
     pub(super) timeout_ticks: u32,
     /// The recent peak of the queues of all links. It delays responses, so it extends each timeout.
     backlog: SimDuration,
+    /// The ticks by which `backlog` extends a timeout.
+    backlog_ticks: u32,
 }
 
 #[derive(Default)]
@@ -45,6 +47,7 @@ impl Peers {
             tick,
             timeout_ticks: count_ticks(config.recovery_timeout, tick),
             backlog: SimDuration::ZERO,
+            backlog_ticks: 0,
         }
     }
 
@@ -52,6 +55,7 @@ impl Peers {
         // The peak must outlast the messages that have waited in it.
         let faded = self.backlog.as_ns().saturating_sub(self.tick.as_ns() / 4);
         self.backlog = SimDuration::from_ns(faded).max(backlog);
+        self.backlog_ticks = count_ticks(self.backlog * 3, self.tick) - 1;
 
         for peer in &mut self.all {
             peer.silent_ticks = peer.silent_ticks.saturating_add(1);
@@ -74,7 +78,7 @@ impl Peers {
     }
 
     pub(super) fn list_live(&self) -> impl Iterator<Item = &Peer> + Clone {
-        let max_ticks = self.timeout_ticks + self.count_ticks_of_backlog();
+        let max_ticks = self.timeout_ticks + self.backlog_ticks;
         self.all
             .iter()
             .filter(move |peer| peer.silent_ticks <= max_ticks)
@@ -89,11 +93,7 @@ impl Peers {
     pub(super) fn count_ticks_of_round(&self) -> u32 {
         let longest = self.list_live().filter_map(|peer| peer.round_trip).max();
         let round = longest.map_or(self.timeout_ticks, |time| count_ticks(time * 2, self.tick));
-        1 + round + self.count_ticks_of_backlog()
-    }
-
-    fn count_ticks_of_backlog(&self) -> u32 {
-        count_ticks(self.backlog * 3, self.tick) - 1
+        1 + round + self.backlog_ticks
     }
 }
 

@@ -239,10 +239,10 @@ impl EPaxos {
             return;
         }
 
-        let stored = &mut self.log.entry(id).instance;
-        let instance = Box::new(*stored);
-        if let Phase::Accepted(accepted) = &mut stored.phase
-            && self.config.bugs.keeps_one_ballot
+        let entry = self.log.entry(id);
+        let instance = Box::new(*entry.instance);
+        if self.config.bugs.keeps_one_ballot
+            && let Phase::Accepted(accepted) = &mut entry.edit_instance().phase
         {
             *accepted = ballot;
         }
@@ -320,7 +320,7 @@ impl EPaxos {
         }
 
         let conflicts = self.find_unordered_conflicts(id, candidate);
-        let instance = &mut self.log.entry(id).instance;
+        let instance = self.log.entry(id).edit_instance();
         instance.proposal = Some(candidate.proposal);
 
         if self.config.bugs.pre_accepts_tentatively

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::rc::Rc;
 
 use super::instance::{Command, Frontier, InstanceId, KeyUses};
 use crate::base::ClientId;
@@ -13,7 +13,7 @@ use crate::workload::{Answer, Operation};
 /// A snapshot shares the registers that have not changed since.
 #[derive(Clone, Default, Hash)]
 pub(super) struct Store {
-    pub(super) registers: BTreeMap<u32, Arc<Register>>,
+    pub(super) registers: BTreeMap<u32, Rc<Register>>,
     /// A no-op conflicts with all commands. A recovery can still find the command that it has
     /// replaced, and would take a missing dependency for proof that there was no fast commit.
     pub(super) no_ops: Frontier,
@@ -38,7 +38,7 @@ impl Store {
     }
 
     pub(super) fn register(&mut self, key: u32) -> &mut Register {
-        Arc::make_mut(self.registers.entry(key).or_default())
+        Rc::make_mut(self.registers.entry(key).or_default())
     }
 
     /// Either store can be ahead for some keys. The writes of a key have one order, so the register
@@ -51,7 +51,7 @@ impl Store {
             let all = own.executed.all.union(&theirs.executed.all);
 
             if !own.executed.writes.covers(&theirs.executed.writes) {
-                *own = Arc::unwrap_or_clone(theirs);
+                *own = Rc::unwrap_or_clone(theirs);
             }
             own.executed.all = all;
         }

@@ -5,7 +5,7 @@ use super::message::{Message, Request, Response};
 use super::monitor::{CHECKS, InstanceMonitor};
 use super::node::{EPaxos, Tick};
 use super::protocol::Config;
-use crate::base::{ClientId, Draw, NodeId, RandomStream, RandomStreamId, Seed, SimTime};
+use crate::base::{Ballot, ClientId, Draw, NodeId, RandomStream, RandomStreamId, Seed, SimTime};
 use crate::monitor::Monitor;
 use crate::process::testing::RecordingHost;
 use crate::process::{BootKind, Payload, Process, RequestId};
@@ -101,7 +101,7 @@ impl Cluster {
     }
 
     fn find_decision(&self, id: u32, instance: InstanceId) -> Option<Decision> {
-        let stored = self.nodes[id as usize].0.log.get(instance)?.instance;
+        let stored = &self.nodes[id as usize].0.log.get(instance)?.instance;
         stored.is_committed().then_some(stored.decision)
     }
 
@@ -223,6 +223,108 @@ fn single_ballot_lets_a_recovery_prefer_an_old_value() {
         cluster.exchange(&[0, 1], &[]);
         assert_eq!(cluster.find_violation(), violation);
     }
+}
+
+/// Node 1 promises a ballot for the first instance of node 0. Then `late` arrives from node 0.
+fn deliver_after_promise(late: &str, forgets: bool) -> Option<&'static str> {
+    let mut cluster = Cluster::new(&ask_all(3));
+    let id = cluster.write(0);
+    let (.., pre_accept) = cluster.in_transit.remove(0);
+
+    let ballot = Ballot::new(1, NodeId(0));
+    let message = match late {
+        "PreAccept" => pre_accept,
+        "Prepare" => Message::Prepare { id, ballot },
+        _ => Message::Accept {
+            id,
+            ballot,
+            decision: Decision::default(),
+        },
+    };
+
+    let ballot = Ballot::new(1, NodeId(2));
+    cluster.deliver((2, 1, Message::Prepare { id, ballot }));
+    if forgets {
+        cluster.nodes[1].0.log.entry(id).edit_instance().promised = Ballot::NONE;
+    }
+
+    cluster.deliver((0, 1, message));
+    cluster.find_violation()
+}
+
+#[test]
+fn monitor_finds_a_vote_below_a_promise() {
+    for late in ["PreAccept", "Prepare", "Accept"] {
+        assert_eq!(deliver_after_promise(late, false), None, "{late}");
+        assert_eq!(
+            deliver_after_promise(late, true),
+            Some("acceptor-monotonicity"),
+            "{late}"
+        );
+    }
+}
+
+#[test]
+fn monitor_finds_a_fast_commit_after_a_promise() {
+    for (stays_on_path, violation) in [(false, None), (true, Some("acceptor-monotonicity"))] {
+        let mut cluster = Cluster::new(&ask_all(3));
+        let id = cluster.write(0);
+
+        // The promise ends only the attempts that the node can see.
+        let attempts = &mut cluster.nodes[0].0.attempts;
+        let hidden = stays_on_path.then(|| attempts.remove_entry(&id)).flatten();
+
+        let ballot = Ballot::new(1, NodeId(2));
+        cluster.deliver((2, 0, Message::Prepare { id, ballot }));
+        cluster.nodes[0].0.attempts.extend(hidden);
+
+        cluster.exchange(&[0, 1], &[]);
+        assert_eq!(cluster.find_violation(), violation);
+    }
+}
+
+#[test]
+fn monitor_finds_two_values_in_one_ballot() {
+    let mut cluster = Cluster::new(&ask_all(3));
+    let id = cluster.write(0);
+    let command = cluster.nodes[0].0.log.entry(id).instance.decision;
+    let ballot = Ballot::new(1, NodeId(0));
+
+    for (to, decision, violation) in [
+        (1, command, None),
+        (2, Decision::default(), Some("one-value-per-ballot")),
+    ] {
+        cluster.deliver((
+            0,
+            to,
+            Message::Accept {
+                id,
+                ballot,
+                decision,
+            },
+        ));
+        assert_eq!(cluster.find_violation(), violation);
+    }
+}
+
+#[test]
+fn monitor_finds_a_commit_without_a_quorum() {
+    let mut fast = Cluster::new(&ask_all(3));
+    let id = fast.write(0);
+    let deps = fast.nodes[0].0.log.entry(id).instance.decision.deps;
+    fast.deliver((1, 0, Message::PreAccepted { id, deps }));
+    assert_eq!(fast.find_violation(), Some("chosen-by-quorum"));
+
+    let mut slow = Cluster::new(&ask_all(3));
+    slow.write(0);
+    slow.in_transit.clear();
+    slow.recover(1, id);
+    slow.exchange(&[1, 2], &["Accept"]);
+    assert_eq!(slow.find_violation(), None);
+
+    let ballot = Ballot::new(1, NodeId(1));
+    slow.deliver((2, 1, Message::Accepted { id, ballot }));
+    assert_eq!(slow.find_violation(), Some("chosen-by-quorum"));
 }
 
 /// Each recovery finds a spare vote, so only `Waiting` ends the cycle.
