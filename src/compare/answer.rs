@@ -1,12 +1,14 @@
 //! States the result of a comparison in one sentence, and lists the facts that limit it.
 //!
 //! The sentence is about the longest outage if outages are the rule, and else about the mean
-//! latency. It calls a contestant faster only if the confidence interval shows a difference.
+//! latency. It calls a contestant faster only if the confidence interval shows a difference, and
+//! only than a contestant that does the same work.
 
 use super::output::describe_runs_with_skipped_faults;
 use super::regions::{self, Named};
 use super::statistics::{BetterDirection, MeanDifference, describe_speedup};
 use super::summary::{Column, capitalize, format_three_digits, list_commit_columns};
+use super::work::{self, Work};
 use super::{Comparison, ContestantResults, LoadTestResult, MeasureId};
 use crate::base::{Seed, group_subjects};
 use crate::history::shorten_text;
@@ -17,6 +19,8 @@ use crate::report::palette::escape_for_terminal;
 /// The sentence counts further contestants, instead of naming them.
 const MAX_NAMES: usize = 3;
 
+const NO_EQUAL_WORK: &str = "the contestants do different work, so none is ranked";
+
 const THROUGHPUT_OMITS_CONFLICTS: &str =
     "the throughput omits conflicts, such as a `cas` that found another value";
 
@@ -24,10 +28,13 @@ const THROUGHPUT_OMITS_CONFLICTS: &str =
 pub(crate) struct Standings<'a>(pub(super) Vec<Standing<'a>>);
 
 /// A contestant, or a contestant at one value of `--vary`.
+#[derive(Clone)]
 pub(super) struct Standing<'a> {
     name: String,
     results: &'a ContestantResults,
     seeds: &'a [Seed],
+    /// See [`Work::difference`].
+    other_work: Option<(&'a str, &'static str)>,
 }
 
 /// The main clause of the sentence.
@@ -35,34 +42,64 @@ struct Finding<'a> {
     text: String,
     /// The contestant that the clause favours.
     best: Option<&'a Standing<'a>>,
+    /// The names of the contestants that the clause leaves out, because they do other work.
+    unranked: Option<String>,
 }
 
 impl From<String> for Finding<'_> {
     fn from(text: String) -> Self {
-        Finding { text, best: None }
+        Finding {
+            text,
+            best: None,
+            unranked: None,
+        }
     }
 }
 
 impl<'a> Standings<'a> {
     pub(crate) fn new(comparison: &'a Comparison) -> Self {
-        let create = |one: &'a ContestantResults| Standing::new(&one.name, one, comparison);
-        Standings(comparison.contestants.iter().map(create).collect())
+        let contestants = &comparison.contestants;
+        let create = |(one, work): (&'a ContestantResults, Work<'a>)| {
+            Standing::new(&one.name, one, comparison, work.difference)
+        };
+
+        let all = contestants.iter().zip(work::classify(contestants));
+        Standings(all.map(create).collect())
     }
 
     /// Returns the answer with which the output begins. `load` is empty without a load test.
     pub(crate) fn summarize_result(&self, load: &[LoadTestResult]) -> String {
-        let finding = if !load.is_empty() {
-            self.compare_capacities(load)
-        } else if self.are_outages_the_rule() {
-            self.describe_range(MeasureId::Outage)
-        } else {
-            self.compare_two_fastest()
-                .unwrap_or_else(|| self.describe_range(MeasureId::Mean))
+        let Some(rivals) = self.select_rivals() else {
+            return self.add_caveats(NO_EQUAL_WORK.to_owned().into());
         };
 
-        let winners = self.describe_winners_by_region();
-        let winners = winners.map(|text| text + &self.describe_weak_winners(finding.best));
-        self.add_caveats(finding) + &self.state_regions(winners)
+        let mut finding = if !load.is_empty() {
+            rivals.compare_capacities(load)
+        } else if rivals.are_outages_the_rule() {
+            rivals.describe_range(MeasureId::Outage)
+        } else {
+            rivals
+                .compare_two_fastest()
+                .unwrap_or_else(|| rivals.describe_range(MeasureId::Mean))
+        };
+        finding.unranked = self.name_all_with_other_work();
+
+        let winners = rivals.describe_winners_by_region();
+        let winners = winners.map(|text| text + &rivals.describe_weak_winners(finding.best));
+        self.add_caveats(finding) + &rivals.state_regions(winners)
+    }
+
+    /// Selects the largest group with equal work. Returns `None` if no two rows do equal work.
+    fn select_rivals(&self) -> Option<Standings<'a>> {
+        let mut rivals = self.0.clone();
+        rivals.retain(|one| one.other_work.is_none());
+
+        (rivals.len() > 1 || self.0.len() <= 1).then_some(Standings(rivals))
+    }
+
+    fn name_all_with_other_work(&self) -> Option<String> {
+        let others = self.0.iter().filter(|one| one.other_work.is_some());
+        join_names(&Vec::from_iter(others.map(|one| one.name.as_str())))
     }
 
     /// The first sentence already has the weakness of the `best` contestant.
@@ -103,14 +140,19 @@ impl<'a> Standings<'a> {
 
     /// The values of a key are no rivals, so the sentence has the range instead of a winner.
     pub(super) fn state_effect_of_key(&self, key: &str) -> String {
-        let mut finding = self.describe_range(if self.are_outages_the_rule() {
+        let Some(rivals) = self.select_rivals() else {
+            return self.add_caveats(NO_EQUAL_WORK.to_owned().into());
+        };
+
+        let mut finding = rivals.describe_range(if rivals.are_outages_the_rule() {
             MeasureId::Outage
         } else {
             MeasureId::Mean
         });
 
         finding.text = format!("as {} varies, {}", escape_for_terminal(key), finding.text);
-        self.add_caveats(finding) + &self.state_regions(None)
+        finding.unranked = self.name_all_with_other_work();
+        self.add_caveats(finding) + &rivals.state_regions(None)
     }
 
     /// Makes a sentence of a result that the caller has found, such as that against a baseline.
@@ -165,7 +207,9 @@ impl<'a> Standings<'a> {
 
         let place = match sorted.len() {
             2 => String::new(),
-            count if contrast.is_detected() => format!(", the next fastest of {count}"),
+            count if contrast.is_detected() && !contrast.is_negligible() => {
+                format!(", the next fastest of {count}")
+            }
             count => format!(", the two fastest of {count}"),
         };
 
@@ -179,6 +223,7 @@ impl<'a> Standings<'a> {
         Some(Finding {
             text: format!("in mean latency{bound}, {speedup}{place}"),
             best: Some(first),
+            unranked: None,
         })
     }
 
@@ -217,6 +262,7 @@ impl<'a> Standings<'a> {
         Finding {
             text,
             best: Some(lowest),
+            unranked: None,
         }
     }
 
@@ -251,16 +297,28 @@ impl<'a> Standings<'a> {
         Finding {
             text: format!("under load, the highest served rate {rates}"),
             best: capacities.last().map(|(.., one)| *one),
+            unranked: None,
         }
     }
 
-    fn add_caveats(&self, Finding { mut text, best }: Finding<'_>) -> String {
+    fn add_caveats(
+        &self,
+        Finding {
+            mut text,
+            best,
+            unranked,
+        }: Finding<'_>,
+    ) -> String {
         // An actual loss follows below, and says more than a weak guarantee.
         if let Some(best) = best
             && !has_lost_writes(best.results)
             && let Some(weakness) = self.describe_weakness(best)
         {
             text += &format!(", but {weakness}");
+        }
+
+        if let Some(names) = unranked {
+            text += &format!("; the clients of {names} do other work, which this leaves out");
         }
 
         if let Some(names) = self.name_all(best, |one| one.failed > 0) {
@@ -292,8 +350,9 @@ impl<'a> Standings<'a> {
     /// Ignores a rival that also lacks a guarantee of `one`: neither of the two is the weaker one.
     fn describe_weakness(&self, one: &Standing<'_>) -> Option<String> {
         let own = &one.results.guarantees;
-        let rivals = self.0.iter().map(|rival| &rival.results.guarantees);
+        let rivals = self.0.iter().filter(|rival| rival.other_work.is_none());
         rivals
+            .map(|rival| &rival.results.guarantees)
             .filter(|rival| !rival.is_weaker_than(own))
             .find_map(|rival| own.describe_weakness(&one.name, rival))
     }
@@ -307,13 +366,7 @@ impl<'a> Standings<'a> {
             }
         }
 
-        Some(match names.split_last()? {
-            (only, []) => (*only).to_owned(),
-            (last, others) if names.len() <= MAX_NAMES => {
-                format!("{} and {last}", others.join(", "))
-            }
-            _ => format!("{} and {} others", names[0], names.len() - 1),
-        })
+        join_names(&names)
     }
 
     /// Lists the facts that change the meaning of a figure. Each names its contestants.
@@ -342,11 +395,17 @@ impl<'a> Standings<'a> {
 }
 
 impl<'a> Standing<'a> {
-    pub(super) fn new(name: &str, results: &'a ContestantResults, all: &'a Comparison) -> Self {
+    pub(super) fn new(
+        name: &str,
+        results: &'a ContestantResults,
+        all: &'a Comparison,
+        other_work: Option<(&'a str, &'static str)>,
+    ) -> Self {
         Standing {
             name: shorten_text(name),
             results,
             seeds: &all.seeds,
+            other_work,
         }
     }
 
@@ -369,6 +428,13 @@ impl<'a> Standing<'a> {
         let results = self.results;
         let mut facts = Vec::new();
 
+        if let Some((rival, part)) = self.other_work {
+            let rival = shorten_text(rival);
+            facts.push(format!(
+                "not ranked against {rival}, because their clients differ in the {part}"
+            ));
+        }
+
         if has_lost_writes(results) {
             let levels = results.levels_of_losses.describe();
             facts.push(format!("where writes were lost, {levels}"));
@@ -390,6 +456,14 @@ impl<'a> Standing<'a> {
         facts.extend(describe_runs_with_skipped_faults(results));
         facts
     }
+}
+
+fn join_names(names: &[&str]) -> Option<String> {
+    Some(match names.split_last()? {
+        (only, []) => (*only).to_owned(),
+        (last, others) if names.len() <= MAX_NAMES => format!("{} and {last}", others.join(", ")),
+        _ => format!("{} and {} others", names[0], names.len() - 1),
+    })
 }
 
 type Predicate = fn(&ContestantResults) -> bool;

@@ -2,6 +2,7 @@
 
 use super::latency_parts::draw_latency_parts;
 use super::summary::Column;
+use super::work::list_chart_notes;
 use super::{Comparison, ContestantResults, LoadTestResult, MeasureId, regions};
 use crate::report::charts::{
     Bar, BarPanel, Curve, OutageBar, RowLabel, draw_bar_panels, draw_latency_by_throughput,
@@ -150,10 +151,11 @@ fn draw_overview(comparison: &Comparison) -> String {
     let contestants: Vec<&ContestantResults> = comparison.contestants.iter().collect();
 
     let mut rows = Vec::new();
-    for contestant in &contestants {
+    let notes = list_chart_notes(&comparison.contestants);
+    for (contestant, note) in contestants.iter().zip(notes) {
         rows.push(RowLabel {
             name: contestant.name.clone(),
-            note: contestant.guarantees.summarize(),
+            note,
         });
     }
 

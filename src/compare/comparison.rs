@@ -22,7 +22,7 @@ use crate::report::charts::FaultBand;
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure, RunFigures};
 use crate::report::summary_line::LevelsOfLosses;
 use crate::run::FaultOccurrence;
-use crate::scenario::{LocatedError, Scenario};
+use crate::scenario::{Demand, LocatedError, Scenario};
 
 /// The results of several contestants that ran with the same seeds.
 ///
@@ -97,6 +97,7 @@ pub struct ContestantResults {
     conflicts_per_s: f64,
     pub(super) parts: MeasuredParts,
     pub(crate) guarantees: Guarantees,
+    pub(super) demand: Option<Demand>,
     /// With clients in several regions, the name and the latencies of each, for the same seeds.
     pub(super) regions: Vec<ContestantResults>,
 }
@@ -289,6 +290,7 @@ impl ContestantResults {
             settings: scenario.fingerprint().to_string(),
             time_slots: vec![TimeSlot::default(); TIME_SLOTS + 1],
             levels_of_losses: LevelsOfLosses::default(),
+            demand: Some(Demand::new(scenario)),
             ..ContestantResults::default()
         }
     }
@@ -436,6 +438,14 @@ impl ContestantResults {
             .iter()
             .map(|((_, name), latencies)| (name.as_str(), latencies));
         [("all", &self.latencies)].into_iter().chain(groups)
+    }
+
+    /// Lists each kind of operation, such as `read`, with the number of its latencies.
+    pub(super) fn list_kinds(&self) -> impl Iterator<Item = (&str, u64)> {
+        let groups = self.latency_groups.iter();
+        groups
+            .filter(|((is_region, _), _)| !is_region)
+            .map(|((_, kind), latencies)| (kind.as_str(), latencies.count_operations()))
     }
 
     /// Counts the event `ProtocolEvents::NAMES[event]` in the run of `values[run]`, if the protocol

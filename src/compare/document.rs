@@ -7,13 +7,14 @@ use serde_json::Value;
 
 use super::statistics::{MeanDifference, Pairing, estimate_mean};
 use super::summary::{Column, list_commit_columns};
+use super::work;
 use super::{Comparison, ContestantResults, MEASURES, MeasureId, MeasuredQuantity, list_measures};
 use crate::base::{SimDuration, group_subjects};
 use crate::monitor::ProtocolEvents;
 use crate::report::convert_warning_to_json;
 
 /// A correction of a measure increases the version, and adds a case to [`explain_correction`].
-const MEASURES_VERSION: u32 = 1;
+const MEASURES_VERSION: u32 = 2;
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ComparisonReport {
@@ -42,6 +43,9 @@ pub struct ContestantEntry {
     pub name: String,
     pub protocol: String,
     pub settings: String,
+    /// Contestants with the same number do equal work. Only they have contrasts.
+    #[serde(default)]
+    pub work_group: usize,
     pub runs: RunCounts,
     pub latency_ms: Vec<LatencyEntry>,
     pub measures: Vec<MeasureEntry>,
@@ -93,7 +97,7 @@ pub struct MeanPartsEntry {
 pub struct RegionEntry {
     pub name: String,
     pub measures: Vec<MeasureEntry>,
-    /// Against each later contestant.
+    /// Against each later contestant that does the same work.
     pub contrasts: Vec<MeanDifferenceEntry>,
 }
 
@@ -146,6 +150,9 @@ pub struct MeanDifferenceEntry {
     pub seeds: usize,
     /// A difference is detected if its confidence interval excludes 0.
     pub detected: bool,
+    /// True if the difference is detected, but too small to matter.
+    #[serde(default)]
+    pub negligible: bool,
     #[serde(flatten)]
     pub contrast: MeanDifference,
 }
@@ -183,10 +190,14 @@ pub(crate) struct PointEntry<'a> {
 impl ComparisonReport {
     pub fn new(comparison: &Comparison, load: Vec<LoadTestResult>) -> Self {
         let count = comparison.contestants.len();
+        let works = &work::classify(&comparison.contestants);
+        let list_later_rivals =
+            |a: usize| (a + 1..count).filter(move |b| works[*b].group == works[a].group);
+
         let mut contrasts = Vec::new();
         for (index, measure) in comparison.list_measures_with_values() {
             for a in 0..count {
-                for b in a + 1..count {
+                for b in list_later_rivals(a) {
                     let Some((contrast, seeds)) = comparison.contrast(a, b, index) else {
                         continue;
                     };
@@ -197,6 +208,7 @@ impl ComparisonReport {
                         b: comparison.contestants[b].name.clone(),
                         seeds,
                         detected: contrast.is_detected(),
+                        negligible: contrast.is_negligible(),
                         contrast,
                     });
                 }
@@ -213,10 +225,9 @@ impl ComparisonReport {
             warmup_s: comparison.warmup.as_secs_f64(),
             contestants: (0..count)
                 .map(|index| {
-                    ContestantEntry::new(
-                        &comparison.contestants[index],
-                        &comparison.contestants[index + 1..],
-                    )
+                    let later = list_later_rivals(index).map(|b| &comparison.contestants[b]);
+                    let own = &comparison.contestants[index];
+                    ContestantEntry::new(own, works[index].group, &Vec::from_iter(later))
                 })
                 .collect(),
             contrasts,
@@ -231,7 +242,11 @@ impl ComparisonReport {
 }
 
 impl ContestantEntry {
-    fn new(contestant: &ContestantResults, later: &[ContestantResults]) -> Self {
+    fn new(
+        contestant: &ContestantResults,
+        work_group: usize,
+        later: &[&ContestantResults],
+    ) -> Self {
         let [valid, invalid, unknown] = contestant.verdicts;
         let figures = &contestant.figures;
         let [losses, outages] = figures.convert_accounts_to_json();
@@ -240,6 +255,7 @@ impl ContestantEntry {
             name: contestant.name.clone(),
             protocol: contestant.protocol.clone(),
             settings: contestant.settings.clone(),
+            work_group,
             runs: RunCounts {
                 valid,
                 invalid,
@@ -266,7 +282,7 @@ impl ContestantEntry {
 
     fn list_regions(
         contestant: &ContestantResults,
-        later: &[ContestantResults],
+        later: &[&ContestantResults],
     ) -> Vec<RegionEntry> {
         let mut entries = Vec::new();
 
@@ -280,6 +296,7 @@ impl ContestantEntry {
                     b: rival.name.clone(),
                     seeds,
                     detected: contrast.is_detected(),
+                    negligible: contrast.is_negligible(),
                     contrast,
                 })
             };
@@ -587,12 +604,17 @@ fn explain_correction(
 
     let is_one_of = |ids: &[MeasureId]| ids.iter().any(|id| MEASURES[*id as usize].name == measure);
 
+    let is_outage = is_one_of(&[LongestOutage, TotalOutage, Outage, WriteOutage, ReadOutage])
+        || is_one_of(&[WriteOutageKeys, ReadOutageKeys]);
+
     if is_one_of(&[LostWrites]) && baseline.losses.is_null() {
         // The release counted only the lost writes that the last read of a key showed.
         Some("the baseline has only a lower bound")
+    } else if version < 2 && is_outage {
+        Some("the baseline counts time in which no client sent a request")
     } else if version >= 1 {
         None
-    } else if is_one_of(&[LongestOutage, TotalOutage, Recovery]) {
+    } else if is_one_of(&[Recovery]) {
         Some("the baseline counts time in which no client asked")
     } else if is_one_of(&[Unanswered]) {
         Some("the baseline leaves out failed operations")

@@ -13,6 +13,7 @@
 // * `summary` has the columns that the text, the page and `--vary` share. Each point of `--vary` is
 //   a whole `Comparison` (`cli/compare/vary.rs`).
 // * `guarantees` decides whether two contestants promise the same.
+// * `work` decides whether they do the same, so that they can be ranked.
 // * `regions` treats a region of a contestant as a `ContestantResults` with only latencies.
 
 mod answer;
@@ -32,6 +33,7 @@ mod series;
 mod stalls;
 pub mod statistics;
 mod summary;
+mod work;
 
 pub(crate) use answer::Standings;
 pub use charts::{BY_THROUGHPUT, ComparisonChart, draw_comparison_charts};

@@ -8,7 +8,7 @@ use super::latency_parts::create_tables_of_parts;
 use super::output::{COLUMNS_UP_TO_THROUGHPUT, describe_losses_and_outages};
 use super::ranking::describe_contestant_differences;
 use super::summary::{Column, capitalize, create_summary_rows, describe_short_outages};
-use super::{Comparison, ContestantResults, LATENCY_STATISTICS, MeasureId, regions};
+use super::{Comparison, ContestantResults, LATENCY_STATISTICS, MeasureId, regions, work};
 use crate::base::pluralize;
 use crate::report::accounts::prefix_lower_bound;
 use crate::report::charts::{
@@ -80,10 +80,17 @@ fn describe_runs(comparison: &Comparison) -> String {
     } = comparison;
     let seeds = pluralize(comparison.seeds.len(), "seed", "seeds");
 
+    let works = work::classify(&comparison.contestants);
+    let operations = if works.iter().all(|work| work.group == 0) {
+        "operations, "
+    } else {
+        ""
+    };
+
     let mut paragraphs = Vec::from_iter(comparison.description.clone());
     paragraphs.push(format!(
         "Means of {seeds}. Each run lasts {duration}, and its first {warmup} are ignored. With \
-         the same seed, all contestants get the same operations, delays, losses and faults."
+         the same seed, all contestants get the same {operations}delays, losses and faults."
     ));
 
     paragraphs.extend(regions::explain_columns(&comparison.contestants));

@@ -1,8 +1,9 @@
-//! Compares each contestant with the best one of those that have the strongest guarantees.
+//! Compares each contestant with the best one of those that do the same work, and have the
+//! strongest guarantees.
 
 use super::statistics::describe_speedup;
 use super::summary::Column;
-use super::{Comparison, ContestantResults, MEASURES, MeasureId, regions};
+use super::{Comparison, ContestantResults, MEASURES, MeasureId, regions, work};
 use crate::base::SortIndirectly;
 use crate::history::shorten_text;
 
@@ -24,14 +25,41 @@ pub fn describe_contestant_differences(
         .collect()
 }
 
-/// A value that consists of stalls and timeouts is not ranked.
 fn rank_contestants(comparison: &Comparison, id: MeasureId) -> Vec<String> {
+    let contestants = &comparison.contestants;
+    let works = work::classify(contestants);
+
+    let mut sentences = Vec::new();
+    for group in 0..contestants.len() {
+        let mut members: Vec<usize> = (0..contestants.len()).collect();
+        members.retain(|index| works[*index].group == group);
+
+        let mut own = rank_group(comparison, &members, id);
+        if let [only] = members[..]
+            && own.is_empty()
+            && contestants.len() > 1
+        {
+            let name = shorten_text(&contestants[only].name);
+            own.push(format!(
+                "{name} is not ranked: no other contestant does the same work"
+            ));
+        }
+
+        sentences.extend(own);
+    }
+
+    sentences
+}
+
+/// A value that consists of stalls and timeouts is not ranked.
+fn rank_group(comparison: &Comparison, members: &[usize], id: MeasureId) -> Vec<String> {
     let contestants = &comparison.contestants;
     let worse_sign = MEASURES[id as usize].better.find_worse_sign();
 
     let mut ranked = Vec::new();
     let mut unranked = Vec::new();
-    for (index, contestant) in contestants.iter().enumerate() {
+    for &index in members {
+        let contestant = &contestants[index];
         if let Some(share) = contestant.stalled.find_excessive_share(id) {
             let name = shorten_text(&contestant.name);
             let percent = 100.0 * share;

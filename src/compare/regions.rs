@@ -3,7 +3,9 @@
 //! A region of a contestant is itself a [`ContestantResults`] that has only latencies, so it gets
 //! the same intervals and contrasts.
 
+use super::statistics::MeanDifference;
 use super::summary::{Column, count_decimals};
+use super::work::list_chart_notes;
 use super::{ContestantResults, MeasureId};
 use crate::base::{group_subjects, pluralize};
 use crate::history::shorten_text;
@@ -96,10 +98,14 @@ pub(super) fn create_rows(contestants: &[ContestantResults], id: MeasureId) -> V
 
 pub(super) fn draw_chart(contestants: &[ContestantResults], id: MeasureId) -> String {
     let column = Column::Measure(id);
-    let label = |one: &ContestantResults| RowLabel {
+    let label = |(one, note): (&ContestantResults, String)| RowLabel {
         name: one.name.clone(),
-        note: one.guarantees.summarize(),
+        note,
     };
+    let labels = contestants
+        .iter()
+        .zip(list_chart_notes(contestants))
+        .map(label);
 
     let mut panels = Vec::new();
     for region in list_regions(contestants) {
@@ -116,15 +122,11 @@ pub(super) fn draw_chart(contestants: &[ContestantResults], id: MeasureId) -> St
     }
 
     let title = format!("{} by region", column.format_chart_title());
-    draw_bar_grid(
-        &title,
-        &Vec::from_iter(contestants.iter().map(label)),
-        &panels,
-    )
+    draw_bar_grid(&title, &Vec::from_iter(labels), &panels)
 }
 
-/// Returns a clause such as `a is faster in x and y, b in z`, or `None` if no region has a detected
-/// difference. All contestants must have the same seeds.
+/// Returns a clause such as `a is faster in x and y, b in z`, or `None` if no region has a
+/// difference that matters. All contestants must have the same seeds.
 pub(super) fn describe_winners(contestants: &[Named<'_>], id: MeasureId) -> Option<String> {
     let mut winners = Vec::new();
     let mut undecided = Vec::new();
@@ -157,7 +159,7 @@ pub(super) fn describe_winners(contestants: &[Named<'_>], id: MeasureId) -> Opti
 
     if !clauses.is_empty() && !undecided.is_empty() {
         clauses.push(format!(
-            "the seeds show no winner in {}",
+            "no contestant is clearly {adjective} in {}",
             join_names(&undecided)
         ));
     }
@@ -178,7 +180,7 @@ pub(super) fn differ(contestants: &[Named<'_>]) -> bool {
     describe_winners(contestants, MeasureId::Mean).is_some()
 }
 
-/// Lists the fastest contestant and those that are not detectably slower, unless these are all.
+/// Lists the fastest contestant and those that are not clearly slower, unless these are all.
 fn find_winners<'a>(
     contestants: &[Named<'a>],
     region: &str,
@@ -190,7 +192,10 @@ fn find_winners<'a>(
     let mut names = Vec::new();
     for (_, (name, own)) in &measured {
         let contrast = best.contrast(own, id as usize);
-        if contrast.is_none_or(|(contrast, _)| contrast.difference.low <= 0.0) {
+        let is_level = |(contrast, _): (MeanDifference, usize)| {
+            contrast.difference.low <= 0.0 || contrast.is_negligible()
+        };
+        if contrast.is_none_or(is_level) {
             names.push(*name);
         }
     }

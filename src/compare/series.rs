@@ -6,7 +6,7 @@ use super::answer::{Standing, Standings};
 use super::output::{fit_text_table, format_notes, format_text_table};
 use super::page::format_html_summary;
 use super::summary::{self, Column, MAIN_MEASURES, RARE_MEASURES};
-use super::{Comparison, ContestantResults, MeasureId, regions};
+use super::{Comparison, ContestantResults, MeasureId, regions, work};
 use crate::base::pluralize;
 use crate::monitor::ProtocolEvents;
 use crate::network::topology::Topology;
@@ -64,15 +64,29 @@ impl<'a> Series<'a> {
     }
 
     fn list_standings(&self) -> Standings<'a> {
+        let first = self.list_results().first().copied();
+
         let mut standings = Vec::new();
         for (label, point) in self.list_labels().iter().zip(&self.points) {
-            for one in &point.comparison.contestants {
+            let contestants = &point.comparison.contestants;
+
+            for (one, work) in contestants.iter().zip(work::classify(contestants)) {
                 let name = if one.name == *label {
                     label.clone()
                 } else {
                     format!("{} with {label}", one.name)
                 };
-                standings.push(Standing::new(&name, one, point.comparison));
+
+                // A varied key may change the work on purpose, but a protocol does so unasked.
+                let foreign = first.filter(|first| {
+                    contestants.len() == 1
+                        && first.protocol != one.protocol
+                        && work::have_other_operations(first, one)
+                });
+                let other_work = foreign.map(|first| (first.name.as_str(), "operations"));
+
+                let other_work = work.difference.or(other_work);
+                standings.push(Standing::new(&name, one, point.comparison, other_work));
             }
         }
 

@@ -80,6 +80,10 @@ pub struct MeanDifference {
     pub effect: Option<f64>,
 }
 
+/// Paired seeds detect differences far below the error of any model. The ratio is that of the
+/// default of `--bound`.
+const MIN_CLEAR_RATIO: f64 = 1.05;
+
 impl MeanDifference {
     /// Compares `b` with `a`. Returns `None` if a sample has fewer than [`MIN_SAMPLE`] values, or a
     /// value that is not finite.
@@ -90,6 +94,12 @@ impl MeanDifference {
     /// Returns true if the confidence interval of the difference excludes 0.
     pub fn is_detected(&self) -> bool {
         !self.difference.contains(0.0)
+    }
+
+    /// Returns true if the difference is detected, but too small to matter.
+    pub(super) fn is_negligible(&self) -> bool {
+        let is_small = |ratio: Interval| ratio.estimate.max(1.0 / ratio.estimate) < MIN_CLEAR_RATIO;
+        self.is_detected() && self.ratio.is_some_and(is_small)
     }
 
     fn estimate_difference(
@@ -323,6 +333,17 @@ pub fn describe_speedup(
 
     if let Some(ratio) = contrast.ratio {
         let ratio = if b_is_larger { ratio } else { invert(ratio) };
+        if contrast.is_negligible() {
+            let to_percent = |ratio: f64| 100.0 * (ratio - 1.0);
+            let lead = Interval {
+                estimate: to_percent(ratio.estimate),
+                low: to_percent(ratio.low),
+                high: to_percent(ratio.high),
+            };
+            let lead = format_confidence_interval(lead, lead.estimate);
+            return format!("{a} and {b} are nearly level ({faster} leads by {lead} %)");
+        }
+
         let factor = format_confidence_interval(ratio, ratio.estimate - 1.0);
         return match better {
             BetterDirection::Less => format!("{faster} ran {factor} times faster than {slower}"),

@@ -35,6 +35,7 @@ mod contestant_bases;
 mod contestants;
 mod csv;
 mod decode;
+mod demand;
 mod diagnostics;
 mod document;
 mod edition;
@@ -85,6 +86,7 @@ pub(crate) use decode::{
     decode_default_value, has_invalid_default, is_name_protocol_specific, list_valid_names,
     list_valid_names_with_docs,
 };
+pub(crate) use demand::Demand;
 pub use diagnostics::{
     Diagnostic, Diagnostics, LocatedError, find_name_within_two_edits, find_similar_name,
 };

@@ -149,6 +149,10 @@ fn corrected_measures_are_no_regressions() {
     let out = compare_with(&baseline).with(1).out;
     assert!(out.contains("4 measures are worse"), "{out}");
 
+    baseline["measures_version"] = json!(1);
+    let out = compare_with(&baseline).with(1).out;
+    assert!(out.contains("2 measures are worse"), "{out}");
+
     baseline.as_object_mut().unwrap().remove("measures_version");
     let out = compare_with(&baseline).with(0).out;
     for name in CORRECTED {

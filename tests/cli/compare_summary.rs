@@ -383,8 +383,9 @@ fn answer_names_the_contestant_that_lost_writes() {
 #[test]
 fn level_that_was_not_judged_keeps_the_first_rank() {
     let folder = create_folder(
-        "duration = '3s'\nclients = { reads = 0, cas = 0 }\ncontestant = [\
-         { protocol = 'paxos', network.latency = '20ms' }, { protocol = 'raft' }, { protocol = 'abd' }]",
+        "duration = '3s'\nclients = { reads = 0, cas = 0, until = '2.5s' }\ncontestant = [\
+         { protocol = 'multi-paxos', network.latency = '20ms', clients.read_back = true }, \
+         { protocol = 'raft' }, { protocol = 'abd' }]",
     );
     let out = folder.atropos("compare a.toml --seeds 0..5 -v").with(0).out;
     assert_eq!(find_cell(&out, "raft", "consistency"), "not judged");

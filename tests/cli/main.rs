@@ -12,6 +12,7 @@ mod compare_measures;
 mod compare_regions;
 mod compare_summary;
 mod compare_vary;
+mod compare_work;
 mod csv_formulas;
 mod editions;
 mod embedded_scenarios;

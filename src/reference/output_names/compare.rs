@@ -133,6 +133,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// differences to each later contestant. `compare.csv` has them as
             /// `region_latency_mean_ms` and so on
             ["regions": "name", "measures", "contrasts"];
+            /// the same number for contestants that do [equal work](#equal-work)
+            ["work_group"];
             /// for each contestant, the fields of [`sweep.json`](sweeps.md#sweepjson)
             ["losses", "outages", "protocol_counters", "not_reported"];
             /// the levels that the protocol declares, that held in all runs, and that a run violated;
@@ -140,10 +142,10 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["consistency": "declared", "held", "violated", "can_lose_writes"];
             /// the [warnings](results.md#resultsjson) of all contestants
             ["warnings"];
-            /// for each pair of contestants and measure: whether a difference was detected, the
-            /// difference and the ratio of the means with their confidence intervals, and the
-            /// effect size (Hedges' g)
-            ["contrasts": "a", "b", "detected", "difference", "estimate", "ratio", "effect"];
+            /// for each pair of contestants with equal work, and each measure: whether a difference
+            /// was detected, whether it is below 5 %, the difference and the ratio of the means with
+            /// their confidence intervals, and the effect size (Hedges' g)
+            ["contrasts": "a", "b", "detected", "negligible", "difference", "estimate", "ratio", "effect"];
             /// results of `--sweep-load` at each request rate: the [answers](results.md#outages) per
             /// second, and the latency of all runs together
             ["load": "offered_per_s", "served_per_s", "mean_ms", "p50_ms", "p99_ms"];

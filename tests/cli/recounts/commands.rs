@@ -259,6 +259,10 @@ impl<'a> Session<'a> {
             let is_detected = low > Some(0.0) || high < Some(0.0);
             recount.set("detected", f64::from(u8::from(is_detected)));
 
+            let ratio = contrast["ratio"]["estimate"].as_f64();
+            let is_small = ratio.is_some_and(|ratio| ratio < 1.05 && 1.0 / ratio < 1.05);
+            recount.set("negligible", f64::from(u8::from(is_detected && is_small)));
+
             // Whether a ratio exists depends on the resampled means.
             if contrast["ratio"].is_null() {
                 contrast.as_object_mut().unwrap().remove("ratio");

@@ -22,6 +22,7 @@ const REASONS: &[(&str, &[&str])] = &[
             "digest_scheme",
             "search_version",
             "measures_version",
+            "work_group",
             "complete",
             "outages_part_name",
             "not_reported",
