@@ -276,6 +276,15 @@ impl<P: Process, C: Client<P>> World<P, C> {
             .unwrap_or_default()
     }
 
+    /// Returns the longest interval of all clients, or `None` if a client repeats no request.
+    pub(crate) fn find_retry_interval(&self) -> Option<SimDuration> {
+        let mut longest = SimDuration::ZERO;
+        for client in &self.clients {
+            longest = longest.max(client.retry_interval()?);
+        }
+        Some(longest)
+    }
+
     pub(crate) fn reduce_workload_between_faults(&mut self, share: Probability) {
         self.core.env.calm_share = share;
     }

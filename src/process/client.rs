@@ -88,6 +88,12 @@ pub trait Client<P: Process> {
         let _ = ctx;
     }
 
+    /// The longest time after which the client repeats an unanswered request. A wait counts as an
+    /// outage only while the client sends requests, so the default of `None` gives a lower bound.
+    fn retry_interval(&self) -> Option<SimDuration> {
+        None
+    }
+
     /// The only node that the client asks. While it is down, `liveness` does not judge the client.
     #[doc(hidden)]
     fn single_endpoint(&self) -> Option<NodeId> {

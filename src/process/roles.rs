@@ -683,6 +683,10 @@ impl<A: Process<Message = FrontEndMessage<B, M>>, B: Process, M: Payload, C: Cli
             .on_connection_closed(node, &mut ClientContextAdapter(ctx));
     }
 
+    fn retry_interval(&self) -> Option<SimDuration> {
+        self.0.retry_interval()
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<TwoRoles<A, B>>) {
         self.0.on_extra_time(&mut ClientContextAdapter(ctx));
     }

@@ -298,10 +298,10 @@ pub(super) fn describe_longest_outage(figures: &RunFigures, group: FigureGroup) 
         .find(|(known, _)| *known == group)
         .map_or("operations", |(_, operations)| operations);
 
-    // Clients may have stopped, or may have waited for the other kind of operation.
+    // Clients may have stopped, or may have waited for earlier operations.
     let end = match (figures.is_set(group, LongestOngoing), is_lower_bound) {
         (true, _) => " to the end of the run".to_owned(),
-        (false, true) => format!(" until no {operations} were pending"),
+        (false, true) => format!(" until clients sent no new {operations}"),
         (false, false) => String::new(),
     };
 

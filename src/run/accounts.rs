@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 
 use super::execution::Execution;
+use super::fault_occurrences::FaultOccurrence;
 use super::losses::LossAccount;
-use super::outages::{OutageAccount, OutageMeter, OutagePeriod, PartialOutages};
+use super::outages::{OutageAccount, OutageMeter, OutagePeriod, PartialOutages, Requests};
 use super::program::ProgramReport;
 use super::setup::RunSetup;
 use super::transaction_accounts::{count_lost_steps, remove_lost_conflicts, split_by_key};
@@ -27,6 +28,7 @@ pub(super) struct EndedRun<'a> {
     pub(super) history: &'a History,
     pub(super) operations: &'a [HistoryOperation],
     pub(super) first_fault: Option<SimTime>,
+    pub(super) faults: &'a [FaultOccurrence],
     pub(super) ended: SimTime,
 }
 
@@ -35,6 +37,7 @@ pub(super) struct Accounts {
     pub(super) losses: Option<LossAccount>,
     pub(super) outages: Option<OutageAccount>,
     pub(super) outage_periods: Vec<OutagePeriod>,
+    pub(super) unanswered_periods: Vec<OutagePeriod>,
     pub(super) shards: Vec<u32>,
     pub(super) partial_outages: PartialOutages,
 }
@@ -48,11 +51,15 @@ const LATENCIES_OF_SLOW_OPERATION: u64 = 3;
 impl EndedRun<'_> {
     pub(super) fn take_accounts(&self, execution: &dyn Execution) -> Accounts {
         let operations = &self.list_accesses();
-        let mut accounts = EndedRun {
+        let accesses = EndedRun {
             operations,
             ..*self
-        }
-        .measure_outages();
+        };
+
+        let min_outage = accesses.calculate_min_outage();
+        let retry = execution.world().find_retry_interval();
+        let requests = self.describe_requests(retry, min_outage);
+        let mut accounts = accesses.measure_outages(&requests, min_outage);
 
         if self.workload.has_steps() {
             accounts.losses = count_lost_steps(execution, self.operations, Power::On);
@@ -79,6 +86,22 @@ impl EndedRun<'_> {
             Some(program) => program.classify(self.operations).into(),
             None => self.operations.into(),
         }
+    }
+
+    fn describe_requests(&self, retry: Option<SimDuration>, min_outage: SimDuration) -> Requests {
+        let clients = &self.scenario.clients;
+        let mut requests = Requests::new(retry, min_outage);
+
+        if self.workload.has_fixed_clients {
+            requests.count_late_answers(self.faults, self.scenario.nodes);
+        } else if !requests.cover_whole_waits()
+            && let Some(in_flight) = clients.open.as_ref().and_then(|open| open.in_flight)
+        {
+            let limits = [clients.clients, in_flight];
+            requests.skip_queues(self.history, self.operations, limits, self.ended);
+        }
+
+        requests
     }
 
     fn calculate_min_outage(&self) -> SimDuration {
@@ -127,18 +150,24 @@ impl EndedRun<'_> {
     }
 
     /// Returns the accounts without `losses`, which depend on the protocol's state.
-    fn measure_outages(&self) -> Accounts {
+    fn measure_outages(&self, requests: &Requests, min_outage: SimDuration) -> Accounts {
         let scenario = self.scenario;
         let sharding = self.setup.sharding.as_ref();
         let shards = sharding.map_or(Vec::new(), |own| own.assign_parts(self.operations));
+
+        let ends = self.faults.iter().flat_map(|fault| [fault.at, fault.until]);
+        let mut fault_changes: Vec<SimTime> = ends.collect();
+        fault_changes.sort_unstable();
 
         let meter = OutageMeter {
             part_name: sharding.map(|sharding| sharding.part_name),
             parts: &shards,
             clients: scenario.clients.clients,
             first_tool_process: self.setup.first_tool_process,
-            min_duration: self.calculate_min_outage(),
+            min_duration: min_outage,
+            requests,
             first_fault: self.first_fault,
+            fault_changes: &fault_changes,
             run_end: self.ended,
             has_stopped_clients: scenario.end_of_workload() < self.ended,
         };
@@ -151,8 +180,20 @@ impl EndedRun<'_> {
             };
         };
 
+        let of_whole_waits = OutageMeter {
+            requests: &Requests::CONTINUOUS,
+            fault_changes: &[],
+            ..meter
+        };
+        let unanswered = self
+            .program
+            .and_then(|_| of_whole_waits.measure(self.history, self.operations));
+
         Accounts {
             losses: None,
+            unanswered_periods: unanswered
+                .map(|(_, periods, _)| periods)
+                .unwrap_or_default(),
             outages: Some(outages),
             outage_periods,
             partial_outages,

@@ -116,6 +116,7 @@ pub(super) trait ErasedWorld {
     fn find_end_of_clock_steps(&self) -> SimTime;
 
     fn find_longest_detour(&self) -> SimDuration;
+    fn find_retry_interval(&self) -> Option<SimDuration>;
 }
 
 impl<P: Process, C: Client<P>> ErasedWorld for World<P, C> {
@@ -182,6 +183,10 @@ impl<P: Process, C: Client<P>> ErasedWorld for World<P, C> {
 
     fn find_longest_detour(&self) -> SimDuration {
         World::find_longest_detour(self)
+    }
+
+    fn find_retry_interval(&self) -> Option<SimDuration> {
+        World::find_retry_interval(self)
     }
 }
 

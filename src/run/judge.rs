@@ -179,6 +179,7 @@ impl Judge<'_, '_> {
             history: &outcome.history,
             operations: &operations,
             first_fault: find_first_harmful_fault(self.scenario, outcome),
+            faults: &outcome.strikes,
             ended: outcome.ended,
         };
 
@@ -188,6 +189,7 @@ impl Judge<'_, '_> {
         outcome.outage_periods = accounts.outage_periods;
         outcome.shards = accounts.shards;
         outcome.private_mut().partial_outages = accounts.partial_outages;
+        outcome.private_mut().unanswered_periods = accounts.unanswered_periods;
 
         expect_valid_history(self.setup.model.case(&outcome.history, operations))
     }

@@ -117,6 +117,9 @@ pub struct PrivateOutcome {
     /// The log lists no faults and messages unless [`Scenario::records_injections`] is true.
     pub(crate) log: InjectionLog,
     pub(crate) partial_outages: PartialOutages,
+    /// The times in which the clients of programs waited. Unlike an outage, a hang needs no proof
+    /// that a new request would have failed.
+    pub(crate) unanswered_periods: Vec<OutagePeriod>,
     pub(crate) caveats: Caveats,
     /// True if operations succeeded, but clients tried no read.
     pub(crate) has_only_writes: bool,

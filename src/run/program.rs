@@ -207,7 +207,8 @@ impl ProgramReport {
         if let Some(report) = self.report_garbage(outcome) {
             reports.push((REQUESTS, report));
         } else if is_complete {
-            let hang = explain_hang(&outcome.outage_periods, last_faults, scenario.duration);
+            let waits = &outcome.private().unanswered_periods;
+            let hang = explain_hang(waits, last_faults, scenario.duration);
             reports.push((REQUESTS, self.check_requests(scenario, hang)));
         }
 

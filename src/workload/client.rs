@@ -164,6 +164,10 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         lane.send(&self.setup, ctx);
     }
 
+    fn retry_interval(&self) -> Option<SimDuration> {
+        (!self.setup.service.binds_retries()).then_some(self.setup.config.retry)
+    }
+
     fn single_endpoint(&self) -> Option<NodeId> {
         self.setup.knows_one_node.then_some(self.router.preferred)
     }

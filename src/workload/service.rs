@@ -110,6 +110,13 @@ pub trait Service<P: Process> {
         None
     }
 
+    /// Returns true if a retry must return to the node of the first request. Its wait then says
+    /// nothing about a new request.
+    #[doc(hidden)]
+    fn binds_retries(&self) -> bool {
+        false
+    }
+
     /// Returns false if only the leader can serve the operation.
     fn can_any_node_serve(&self, _operation: Operation) -> bool {
         false

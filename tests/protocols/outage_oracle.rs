@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use atropos::run::Outcome;
+use atropos::base::SimTime;
+use atropos::run::{Outcome, unfold};
 use atropos::scenario::Scenario;
 
 /// Times are in nanoseconds.
@@ -12,12 +13,28 @@ pub(crate) struct Limits {
     pub(crate) since: u64,
     pub(crate) run_end: u64,
     pub(crate) has_stopped_clients: bool,
+    /// The last part of a wait, which does not count.
+    blind_time: u64,
+    /// The starts and the ends of faults.
+    fault_changes: Vec<u64>,
 }
 
 impl Limits {
     pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome) -> Self {
         let account = outcome.outages.unwrap();
+        let scenario = unfold(scenario, outcome.seed);
+
+        let retry = scenario.clients.retry.as_ns();
+        let blind_time = match &*scenario.protocol {
+            "abd" | "aerospike" | "two-phase-commit" => u64::MAX,
+            _ if retry > account.min_duration.as_ns().max(1_000_000_000) => 2 * retry,
+            _ => 0,
+        };
+        let changes = outcome.strikes.iter().flat_map(|one| [one.at, one.until]);
+
         Limits {
+            blind_time,
+            fault_changes: changes.map(SimTime::as_ns).collect(),
             min_duration: account.min_duration.as_ns(),
             since: account.since.as_ns(),
             run_end: outcome.ended.as_ns(),
@@ -42,6 +59,8 @@ pub(crate) struct Row {
     shard: String,
     pub(crate) invoked: u64,
     pub(crate) ended: u64,
+    /// The end of the part of the wait that counts.
+    tested_until: u64,
     pub(crate) is_answered: bool,
     is_delayed: bool,
 }
@@ -146,7 +165,7 @@ fn parse_rows(table: &[u8], limits: &Limits) -> Vec<Row> {
 
 impl Row {
     pub(crate) fn parse(fields: &BTreeMap<String, String>, limits: &Limits) -> Self {
-        let invoked = fields["invoke_ns"].parse().unwrap();
+        let invoked: u64 = fields["invoke_ns"].parse().unwrap();
         let returned = fields["return_ns"].parse().ok();
         let ended = returned.unwrap_or(limits.run_end.max(invoked));
         let is_answered =
@@ -158,6 +177,9 @@ impl Row {
             shard: fields.get("shard").cloned().unwrap_or_default(),
             invoked,
             ended,
+            tested_until: ended
+                .saturating_sub(limits.blind_time)
+                .max(ended.min(invoked + limits.min_duration)),
             is_answered,
             is_delayed: returned.is_some() && !is_answered
                 || ended - invoked >= limits.min_duration,
@@ -171,36 +193,20 @@ fn list_outages(rows: &[&Row], all: &[Row], shard: Option<&str>, limits: &Limits
             && shard.is_none_or(|own| row.shard == own)
     };
     let others: Vec<&Row> = all.iter().filter(is_other).collect();
-    slice_run(rows, &others, all, None, limits)
-}
-
-/// `others` are the further operations of the same key or client.
-pub(crate) fn list_outages_of_subject(
-    rows: &[&Row],
-    others: &[&Row],
-    all: &[Row],
-    of_cluster: &[Outage],
-    limits: &Limits,
-) -> Vec<Outage> {
-    slice_run(rows, others, all, Some(of_cluster), limits)
-}
-
-pub(crate) fn list_outages_of_cluster(all: &[Row], limits: &Limits) -> Vec<Outage> {
-    slice_run(&Vec::from_iter(all), &[], all, None, limits)
+    slice_run(rows, &others, all, limits)
 }
 
 /// Cuts the run at each invocation and each end, and asks for each slice whether an operation
-/// waited in it. Only a key or client has `of_cluster`, for the rule of five waits.
-fn slice_run(
+/// waited in it. `others` are the further operations of the same shard, key or client.
+pub(crate) fn slice_run(
     rows: &[&Row],
     others: &[&Row],
     all: &[Row],
-    of_cluster: Option<&[Outage]>,
     limits: &Limits,
 ) -> Vec<Outage> {
     let mut times: Vec<u64> = rows
         .iter()
-        .flat_map(|row| [row.invoked, row.ended])
+        .flat_map(|row| [row.invoked, row.tested_until, row.ended])
         .chain([limits.since])
         .collect();
     times.retain(|time| *time >= limits.since);
@@ -219,7 +225,7 @@ fn slice_run(
         let waits = |(index, row): (usize, &&Row)| {
             row.is_delayed
                 && row.invoked <= at
-                && at < row.ended
+                && at < row.tested_until
                 && count_answers(&rows[index..], at) == 0
         };
 
@@ -233,26 +239,26 @@ fn slice_run(
 
     let everything: Vec<&Row> = all.iter().collect();
     let mut outages = Vec::new();
-    for (answers, slices) in slices_by_answers {
+    let has_same_faults = |[_, from]: &[u64; 2], [to, _]: &[u64; 2]| {
+        let mut changes = limits.fault_changes.iter();
+        to - from <= 1_000_000_000 || !changes.any(|at| from < at && at <= to)
+    };
+    let sections = slices_by_answers
+        .iter()
+        .flat_map(|(answers, slices)| slices.chunk_by(has_same_faults).map(|own| (*answers, own)));
+
+    for (answers, slices) in sections {
         let max_pause = slices
             .iter()
             .map(|[start, end]| end - start)
             .sum::<u64>()
             .max(1_000_000_000);
-        let own_waits = of_cluster.map_or(0, |known| {
-            let waits = slices.chunk_by(|one, next| one[1] == next[0]);
-            let middles = waits.map(|wait| (wait[0][0] + wait.last().unwrap()[1]) / 2);
-            middles
-                .filter(|at| !known.iter().any(|one| (one.start..one.end).contains(at)))
-                .count()
-        });
+        let waits = slices.chunk_by(|one, next| one[1] == next[0]).count();
         let mut groups: Vec<Vec<[u64; 2]>> = Vec::new();
 
-        for slice in slices {
+        for &slice in slices {
             let continues = |end| {
-                own_waits >= 5
-                    || slice[0] <= end + max_pause
-                    || !has_answer(&everything, end, slice[0])
+                waits >= 5 || slice[0] <= end + max_pause || !has_answer(&everything, end, slice[0])
             };
             match groups
                 .last_mut()
@@ -277,8 +283,10 @@ fn slice_run(
                 .filter(|[from, to]| start <= *to && *from <= end)
                 .collect();
 
+            let is_tested =
+                limits.blind_time == 0 || limits.run_end <= end + find_usual_pause(&group);
             let is_all_dead =
-                !limits.has_stopped_clients && !has_answer(&everything, end, u64::MAX);
+                is_tested && !limits.has_stopped_clients && !has_answer(&everything, end, u64::MAX);
             let seems_dead = limits.run_end <= end + find_usual_pause(&group)
                 && limits.run_end
                     <= delays.iter().map(|[_, to]| *to).max().unwrap() + find_usual_pause(&during)

@@ -8,9 +8,7 @@ use atropos::registry;
 use atropos::report::{RunResults, write_operations};
 use serde_json::{Value, json};
 
-use crate::outage_oracle::{
-    Limits, Row, has_answer, list_outages_of_cluster, list_outages_of_subject,
-};
+use crate::outage_oracle::{Limits, Row, has_answer, slice_run};
 use crate::shipped;
 use crate::support::parallel;
 
@@ -92,18 +90,11 @@ fn list_longest(
             .collect()
     };
 
-    let of_cluster = list_outages_of_cluster(&rows, limits);
     let mut outages = Vec::new();
     for &subject in &subjects {
         for kinds in [[true, true], [false, true], [true, false]] {
             let others = select(subject, kinds.map(|is_own| !is_own));
-            for outage in list_outages_of_subject(
-                &select(subject, kinds),
-                &others,
-                &rows,
-                &of_cluster,
-                limits,
-            ) {
+            for outage in slice_run(&select(subject, kinds), &others, &rows, limits) {
                 outages.push((subject, kinds, outage));
             }
         }

@@ -164,8 +164,8 @@ fn handover_of_etcd_is_in_the_measured_range() {
 fn patient_writers_of_etcd_sometimes_all_hang() {
     let outcomes = sweep("etcd-25ms-kill-patient", &[]);
     let count = |range: RangeInclusive<f64>| {
-        let outages = outcomes.iter().map(find_longest_outage);
-        outages.filter(|outage| range.contains(outage)).count() as f64
+        let gaps = outcomes.iter().map(find_longest_gap);
+        gaps.filter(|gap| range.contains(gap)).count() as f64
     };
 
     assert_within("short", count(1.0..=3.6), 31.0..=55.0);

@@ -160,6 +160,11 @@ impl Service<Abd> for AbdService {
         }
     }
 
+    /// Only the node of its session may execute a write.
+    fn binds_retries(&self) -> bool {
+        true
+    }
+
     fn can_any_node_serve(&self, _: Operation) -> bool {
         true
     }

@@ -109,6 +109,10 @@ impl Client<Node> for DocumentClient {
         self.workload.on_connection_closed(node, ctx);
     }
 
+    fn retry_interval(&self) -> Option<SimDuration> {
+        Client::<Node>::retry_interval(&self.workload)
+    }
+
     fn longest_detour(&self) -> SimDuration {
         Client::<Node>::longest_detour(&self.workload)
     }

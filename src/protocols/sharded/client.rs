@@ -4,7 +4,7 @@
 use super::message::{Request, Response};
 use super::router::{Router, RouterOutput};
 use super::store::SessionOperation;
-use crate::base::NodeId;
+use crate::base::{NodeId, SimDuration};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
 use crate::protocols::client_routing::{RequestRouter, RoutingContext};
 use crate::workload::{Operation, Reply, Service, ServiceClient};
@@ -98,6 +98,10 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for ShardedCl
         if self.router.is_none() {
             self.client.on_connection_closed(node, ctx);
         }
+    }
+
+    fn retry_interval(&self) -> Option<SimDuration> {
+        Client::<P>::retry_interval(&self.client)
     }
 
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {

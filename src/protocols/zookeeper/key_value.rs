@@ -151,6 +151,11 @@ impl Client<ZooKeeper> for KeyValueClient {
         }
     }
 
+    /// A session keeps its requests in order, so a new one would wait behind the pending one.
+    fn retry_interval(&self) -> Option<SimDuration> {
+        Some(SimDuration::ZERO)
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<ZooKeeper>) {
         self.run_workload(ctx, |workload, ctx| workload.on_extra_time(ctx));
     }

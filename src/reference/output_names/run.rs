@@ -234,8 +234,9 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["incarnation"];
             /// a write that is not yet durable, so a crash can lose it
             ["unsynced"];
-            /// no answer ended the [outage](#outages): clients stopped, or waited only for reads
-            ["until no writes were pending"];
+            /// no answer ended the [outage](#outages): clients stopped, or waited for earlier
+            /// operations
+            ["until clients sent no new writes"];
         },
     },
     OutputTable {

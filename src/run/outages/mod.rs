@@ -1,28 +1,31 @@
-//! Measures the time during which the operations of a shard fail, time out or stall.
+//! Measures the time in which a new request to a shard would have failed, timed out or stalled.
 //!
-//! The account uses only the history. It treats reads and writes separately, and each shard by
-//! itself. It also treats the whole cluster as one shard, because clients may rarely ask for any
-//! single one of many shards.
+//! The account uses the history and the times of faults. It treats reads and writes separately, and
+//! each shard by itself. It also treats the whole cluster as one shard, because clients may rarely
+//! ask for any single one of many shards.
 //!
 //! ```text
-//! operations  [ok]  [timeout----]   [timeout----] [stalled--ok] [ok]        [ok]
-//! outage            |-----------------------------------------|
+//! operations  [ok]  [timeout----]   [timeout----]   [timeout----] [ok]
+//! outage            |-------------------------------------------|       if clients repeat requests
+//!                   |---------------------------------|                 if they do not
 //! ```
 //!
 //! 1. An operation *waits* from its invocation until it ends, or until a later operation gets an
 //!    answer. Only the waits of unanswered and of stalled operations count.
-//! 2. Each answer ends an outage.
-//! 3. Between two answers, the waits form one outage, together with the pauses between the waits. A
-//!    long pause is time in which no client asked, and ends the outage. A pause is long if it
-//!    exceeds both one second and the time that clients waited between the two answers, and some
-//!    other operation got an answer in it.
-//! 4. An outage shorter than [`OutageAccount::min_duration`] does not count.
+//! 2. A wait counts only while its client sends requests. A request that is lost, or that a paused
+//!    node holds, says nothing about the next one.
+//! 3. Each answer ends an outage.
+//! 4. Between two answers, the waits form one outage, together with the pauses between the waits.
+//!    [`OutageMeter::split_at_long_pauses`] has the exceptions.
+//! 5. An outage shorter than [`OutageAccount::min_duration`] does not count.
 
 mod partial;
+mod requests;
 
 use std::collections::BTreeSet;
 
 pub(crate) use partial::{PartialOutage, PartialOutages};
+pub(super) use requests::Requests;
 
 use crate::base::{HashTable, SimDuration, SimTime};
 use crate::history::{Completion, Function, History, HistoryOperation, Value};
@@ -79,8 +82,8 @@ pub struct OutagePeriod {
 /// Clients may pause for this time between two attempts without ending an outage.
 const MIN_LONG_PAUSE: SimDuration = SimDuration::from_secs(1);
 
-/// Clients may rarely ask for a single key. This many waits without an answer are no coincidence,
-/// so they form one outage whatever the pauses between them.
+/// Clients may rarely ask for a shard or a key. This many waits without an answer are no
+/// coincidence, so they form one outage whatever the pauses between them.
 const WAITS_OF_LASTING_OUTAGE: usize = 5;
 
 /// What the account needs to know about a run, besides its history.
@@ -93,7 +96,10 @@ pub(super) struct OutageMeter<'a> {
     /// Processes with this or a higher number belong to tools, not to clients.
     pub(super) first_tool_process: u64,
     pub(super) min_duration: SimDuration,
+    pub(super) requests: &'a Requests,
     pub(super) first_fault: Option<SimTime>,
+    /// The sorted times at which a fault began or ended.
+    pub(super) fault_changes: &'a [SimTime],
     pub(super) run_end: SimTime,
     /// True if clients stop their workload before the run ends.
     pub(super) has_stopped_clients: bool,
@@ -118,6 +124,7 @@ struct Attempt {
     key: u32,
     client: u32,
     is_read: bool,
+    /// The time of the first request.
     invoked: SimTime,
     ended: SimTime,
     /// The index of the completion in the history, or 0 for a pending operation.
@@ -157,32 +164,6 @@ impl<'a> KeyNumbers<'a> {
     }
 }
 
-/// The owner of a series of attempts.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope<'a> {
-    Cluster,
-    Part(u32),
-    /// Has the outages of all operations of the whole cluster, in order.
-    KeyOrClient(&'a [OutagePeriod]),
-}
-
-impl Scope<'_> {
-    /// A wait in an outage of the whole cluster says nothing about one key or client.
-    fn has_lasting_outage(self, waits: &[Period]) -> bool {
-        let Scope::KeyOrClient(of_cluster) = self else {
-            return false;
-        };
-
-        let is_own = |(start, end): &&Period| {
-            let middle = *start + SimDuration::from_ns(end.since(*start).as_ns() / 2);
-            let begun = of_cluster.partition_point(|outage| outage.start <= middle);
-            let latest = of_cluster[..begun].last();
-            latest.is_none_or(|outage| outage.start + outage.duration <= middle)
-        };
-        waits.iter().filter(is_own).count() >= WAITS_OF_LASTING_OUTAGE
-    }
-}
-
 /// A start and an end.
 type Period = (SimTime, SimTime);
 
@@ -216,6 +197,10 @@ impl OutageMeter<'_> {
 
         if attempts.is_empty() {
             return None;
+        }
+
+        if self.requests.has_queues() {
+            attempts.sort_by_key(|attempt| attempt.invoked);
         }
 
         let cluster = self.view_cluster(&attempts, list_answers_in_history(history, &attempts));
@@ -263,7 +248,7 @@ impl OutageMeter<'_> {
             Completion::Ok | Completion::Fail => AttemptResult::Answered,
         };
 
-        let invoked = history.events[operation.invoked].time?;
+        let invoked = self.requests.find_first_request(history, operation)?;
         let ended = operation
             .returned
             .map_or(Some(self.run_end), |event| history.events[event].time)?;
@@ -309,12 +294,7 @@ impl OutageMeter<'_> {
         keys_of_part: &HashTable<u32, u64>,
         all_keys: u64,
     ) -> (OutageSummary, Vec<OutagePeriod>) {
-        let of_cluster = self.find_outages(
-            [attempts, others],
-            || answers.to_vec(),
-            cluster,
-            Scope::Cluster,
-        );
+        let of_cluster = self.find_outages([attempts, others], || answers.to_vec(), cluster, None);
         let mut of_parts = Vec::new();
         let mut brief_failures = Vec::new();
         if self.part_name.is_some() && !cluster.delays.is_empty() {
@@ -333,7 +313,7 @@ impl OutageMeter<'_> {
                     [own, &others[range]],
                     answers,
                     cluster,
-                    Scope::Part(part),
+                    Some(part),
                 ));
                 brief_failures.extend(self.find_brief_failures(own));
             }
@@ -404,7 +384,7 @@ impl OutageMeter<'_> {
         if !failures.is_empty() {
             let answers = list_answers(attempts);
             failures.retain(|one| {
-                !has_answer(&answers, (one.invoked, one.invoked + self.min_duration))
+                !has_time_in(&answers, (one.invoked, one.invoked + self.min_duration))
             });
         }
 
@@ -417,14 +397,9 @@ impl OutageMeter<'_> {
         [attempts, others]: [&[Attempt]; 2],
         list_own_answers: impl FnOnce() -> Vec<SimTime>,
         cluster: &ClusterView,
-        scope: Scope<'_>,
+        part: Option<u32>,
     ) -> Vec<OutagePeriod> {
-        let part = match scope {
-            Scope::Part(part) => Some(part),
-            Scope::Cluster | Scope::KeyOrClient(_) => None,
-        };
-
-        let waits = find_waits(attempts, cluster.since);
+        let waits = self.find_waits(attempts, cluster.since);
         if waits.is_empty() {
             return Vec::new();
         }
@@ -442,33 +417,84 @@ impl OutageMeter<'_> {
             }
 
             let streak: Vec<Period> = streak.iter().map(|(_, wait)| *wait).collect();
-            let waited = streak.iter().fold(SimDuration::ZERO, |sum, (start, end)| {
-                sum + end.since(*start)
-            });
-            let is_lasting = scope.has_lasting_outage(&streak);
-            let is_short_pause = |(_, from): &Period, (to, _): &Period| {
-                is_lasting
-                    || to.since(*from) <= waited.max(MIN_LONG_PAUSE)
-                    || !has_answer(&cluster.answers, (*from, *to))
-            };
-
-            for waits in streak.chunk_by(is_short_pause) {
+            for waits in self.split_at_long_pauses(&streak, cluster) {
                 let (start, _) = waits[0];
                 let (_, end) = waits[waits.len() - 1];
                 let horizon = end + estimate_usual_pause(waits);
                 let is_ongoing = next_answer.is_none()
                     && self.reaches_end_of_run((start, end), horizon, others, cluster);
+
+                // A client that waits without a request does not see when the outage ends.
+                let seen_until = if self.requests.cover_whole_waits() {
+                    horizon
+                } else {
+                    end + self.min_duration
+                };
+
                 outages.push(OutagePeriod {
                     part,
                     start,
                     duration: end.since(start),
-                    is_lower_bound: next_answer.is_none_or(|answer| *answer > horizon),
+                    is_lower_bound: next_answer.is_none_or(|answer| *answer > seen_until),
                     is_ongoing,
                 });
             }
         }
 
         outages.retain(|outage| outage.duration >= self.min_duration);
+        outages
+    }
+
+    /// Returns the disjoint periods in which a delayed operation waited.
+    fn find_waits(&self, attempts: &[Attempt], since: SimTime) -> Vec<Period> {
+        let mut waits = Vec::new();
+        let mut next_answer = SimTime::MAX;
+        for attempt in attempts.iter().rev() {
+            next_answer = next_answer.min(attempt.find_time_of_answer().unwrap_or(SimTime::MAX));
+            if !attempt.is_delayed {
+                continue;
+            }
+
+            let covered = self.requests.find_covered_time(attempt, self.min_duration);
+
+            let start = attempt.invoked.max(since);
+            let end = next_answer.min(attempt.invoked + covered);
+            if start < end {
+                waits.push((start, end));
+            }
+        }
+
+        waits.reverse();
+        merge_periods(waits)
+    }
+
+    /// Returns the waits of each outage. All `waits` lie between the same two answers.
+    ///
+    /// No request tests the shard in a pause, so it may have recovered and failed again. That needs
+    /// a further fault, or the chance that lost messages hit only a few requests.
+    fn split_at_long_pauses<'w>(
+        &self,
+        waits: &'w [Period],
+        cluster: &ClusterView,
+    ) -> Vec<&'w [Period]> {
+        let has_same_faults = |(_, from): &Period, (to, _): &Period| {
+            to.since(*from) <= MIN_LONG_PAUSE || !has_time_in(self.fault_changes, (*from, *to))
+        };
+
+        let mut outages = Vec::new();
+        for waits in waits.chunk_by(has_same_faults) {
+            let waited = waits.iter().fold(SimDuration::ZERO, |sum, (start, end)| {
+                sum + end.since(*start)
+            });
+            let is_short_pause = |(_, from): &Period, (to, _): &Period| {
+                waits.len() >= WAITS_OF_LASTING_OUTAGE
+                    || to.since(*from) <= waited.max(MIN_LONG_PAUSE)
+                    || !has_time_in(&cluster.answers, (*from, *to))
+            };
+
+            outages.extend(waits.chunk_by(is_short_pause));
+        }
+
         outages
     }
 
@@ -481,7 +507,9 @@ impl OutageMeter<'_> {
         others: &[Attempt],
         cluster: &ClusterView,
     ) -> bool {
-        if !self.has_stopped_clients && !has_answer(&cluster.answers, (end, SimTime::MAX)) {
+        let is_tested = self.requests.cover_whole_waits() || self.run_end <= horizon;
+        let is_last = !has_time_in(&cluster.answers, (end, SimTime::MAX));
+        if is_tested && is_last && !self.has_stopped_clients {
             return true;
         }
         if self.run_end > horizon || (self.has_stopped_clients && cluster.ends_with_recovery) {
@@ -490,8 +518,8 @@ impl OutageMeter<'_> {
 
         // If reads and writes failed together, they also recover together.
         let other_answers = list_answers(others);
-        let has_recovered = !has_answer(&other_answers, (start, end))
-            && has_answer(&other_answers, (end, SimTime::MAX));
+        let has_recovered = !has_time_in(&other_answers, (start, end))
+            && has_time_in(&other_answers, (end, SimTime::MAX));
 
         // Of many rarely asked shards, some are never asked again. So delays must go on somewhere
         // in the cluster.
@@ -509,27 +537,6 @@ pub(crate) fn can_conflict(f: &Function) -> bool {
         f,
         Function::Read | Function::Write | Function::Get | Function::Put
     )
-}
-
-/// Returns the disjoint periods in which a delayed operation waited.
-fn find_waits(attempts: &[Attempt], since: SimTime) -> Vec<Period> {
-    let mut waits = Vec::new();
-    let mut next_answer = SimTime::MAX;
-    for attempt in attempts.iter().rev() {
-        next_answer = next_answer.min(attempt.find_time_of_answer().unwrap_or(SimTime::MAX));
-        if !attempt.is_delayed {
-            continue;
-        }
-
-        let start = attempt.invoked.max(since);
-        let end = attempt.ended.min(next_answer);
-        if start < end {
-            waits.push((start, end));
-        }
-    }
-
-    waits.reverse();
-    merge_periods(waits)
 }
 
 impl Attempt {
@@ -575,12 +582,12 @@ fn list_answers_in_history(history: &History, attempts: &[Attempt]) -> Vec<SimTi
     answers
 }
 
-/// Returns true if one of the sorted `answers` came after the start of the period, and no later
-/// than its end.
-fn has_answer(answers: &[SimTime], (start, end): Period) -> bool {
-    answers
-        .get(answers.partition_point(|answer| *answer <= start))
-        .is_some_and(|answer| *answer <= end)
+/// Returns true if one of the sorted `times` lies after the start of the period, and no later than
+/// its end.
+fn has_time_in(times: &[SimTime], (start, end): Period) -> bool {
+    times
+        .get(times.partition_point(|time| *time <= start))
+        .is_some_and(|time| *time <= end)
 }
 
 /// Returns sorted, disjoint periods that cover the same time.
@@ -626,6 +633,7 @@ fn split_at_answers(waits: &[Period], answers: &[SimTime]) -> Vec<(usize, Period
 mod tests {
     use super::*;
     use crate::history::{Event, Kind};
+    use crate::run::FaultOccurrence;
 
     fn at(ms: u64) -> SimTime {
         SimTime::ZERO + SimDuration::from_ms(ms)
@@ -634,6 +642,15 @@ mod tests {
     /// Each write has a key, which is also its shard, a start and an end in milliseconds, and an
     /// outcome.
     fn measure(writes: &[(u32, u64, u64, Kind)], end: u64) -> OutageSummary {
+        measure_with(writes, end, &Requests::CONTINUOUS, &[])
+    }
+
+    fn measure_with(
+        writes: &[(u32, u64, u64, Kind)],
+        end: u64,
+        requests: &Requests,
+        fault_changes: &[SimTime],
+    ) -> OutageSummary {
         let mut events = Vec::new();
         for (process, &(key, start, end, outcome)) in (0..).zip(writes) {
             for (kind, ms) in [(Kind::Invoke, start), (outcome, end)] {
@@ -662,7 +679,9 @@ mod tests {
                 .collect::<Vec<_>>(),
             first_tool_process: u64::MAX,
             min_duration: SimDuration::from_ms(100),
+            requests,
             first_fault: None,
+            fault_changes,
             run_end: at(end),
             has_stopped_clients: true,
         };
@@ -797,6 +816,64 @@ mod tests {
                 measure(&writes, 40_000).longest.unwrap().is_lower_bound,
                 is_lower_bound
             );
+        }
+    }
+
+    #[test]
+    fn wait_counts_only_while_its_client_sends_requests() {
+        for outcome in [Kind::Info, Kind::Ok] {
+            let writes = [(0, 0, 5, Kind::Ok), (0, 1_000, 21_000, outcome)];
+            let measure = |retry_ms: Option<u64>| {
+                let retry = retry_ms.map(SimDuration::from_ms);
+                let requests = Requests::new(retry, SimDuration::from_ms(100));
+                let summary = measure_with(&writes, 21_500, &requests, &[]);
+                (longest_ms(summary), summary.is_ongoing)
+            };
+
+            assert_eq!(measure(Some(200)), (Some(20_000), outcome == Kind::Info));
+            assert_eq!(measure(Some(3_000)), (Some(14_000), false));
+            assert_eq!(measure(Some(20_000)), (Some(100), false));
+            assert_eq!(measure(None), (Some(100), false));
+        }
+    }
+
+    #[test]
+    fn late_answer_counts_unless_a_fault_has_released_it() {
+        let measure = |outcome, kind, until_ms, nodes| {
+            let fault = FaultOccurrence {
+                kind,
+                at: at(990),
+                until: at(until_ms),
+            };
+            let mut requests = Requests::new(None, SimDuration::from_ms(100));
+            requests.count_late_answers(&[fault], nodes);
+
+            let writes = [(0, 0, 5, Kind::Ok), (0, 1_000, 4_000, outcome)];
+            longest_ms(measure_with(&writes, 9_000, &requests, &[])).unwrap()
+        };
+
+        assert_eq!(measure(Kind::Ok, "pause", 8_000, 3), 3_000);
+        assert_eq!(measure(Kind::Ok, "pause", 3_990, 1), 3_000);
+
+        assert_eq!(measure(Kind::Ok, "pause", 3_990, 3), 100);
+        assert_eq!(measure(Kind::Ok, "admin", 990, 3), 100);
+        assert_eq!(measure(Kind::Info, "pause", 8_000, 3), 100);
+    }
+
+    #[test]
+    fn fault_between_two_distant_requests_separates_them() {
+        let writes = [
+            (0, 0, 5, Kind::Ok),
+            (0, 1_000, 21_000, Kind::Info),
+            (0, 21_010, 41_010, Kind::Info),
+            (0, 41_020, 41_025, Kind::Ok),
+        ];
+        let requests = Requests::new(None, SimDuration::from_ms(100));
+
+        for (faults, expected) in [(&[at(990)][..], 20_110), (&[at(990), at(20_000)], 100)] {
+            let summary = measure_with(&writes, 60_000, &requests, faults);
+            assert_eq!(longest_ms(summary), Some(expected));
+            assert!(summary.longest.unwrap().is_lower_bound);
         }
     }
 

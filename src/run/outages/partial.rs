@@ -4,7 +4,7 @@
 //! cut off. Here, the same rules apply to three series of each key and client: all its operations,
 //! its writes, and its reads.
 
-use super::{Attempt, ClusterView, OutageMeter, OutagePeriod, Scope, list_answers};
+use super::{Attempt, ClusterView, OutageMeter, OutagePeriod, list_answers};
 use crate::base::SimDuration;
 use crate::history::Value;
 
@@ -64,13 +64,12 @@ impl OutageMeter<'_> {
         let of_cluster = if cluster.delays.is_empty() {
             Vec::new()
         } else {
-            self.find_outages([attempts, &[]], answers, cluster, Scope::Cluster)
+            self.find_outages([attempts, &[]], answers, cluster, None)
         };
-        let scope = Scope::KeyOrClient(&of_cluster);
 
         let of_keys = keys.iter().any(Option::is_some).then(|| {
             let mut outage =
-                self.measure_subjects(attempts, keys.len(), |one| one.key as usize, cluster, scope);
+                self.measure_subjects(attempts, keys.len(), |one| one.key as usize, cluster);
             outage.id = outage.id.and_then(|number| match keys[number as usize] {
                 Some(Value::Int(key)) => u64::try_from(*key).ok(),
                 _ => None,
@@ -79,9 +78,8 @@ impl OutageMeter<'_> {
         });
 
         let clients = self.clients as usize;
-        let of_clients = (clients > 0).then(|| {
-            self.measure_subjects(attempts, clients, |one| one.client as usize, cluster, scope)
-        });
+        let of_clients = (clients > 0)
+            .then(|| self.measure_subjects(attempts, clients, |one| one.client as usize, cluster));
 
         PartialOutages {
             of_cluster,
@@ -97,10 +95,8 @@ impl OutageMeter<'_> {
         subjects: usize,
         find_subject: impl Fn(&Attempt) -> usize,
         cluster: &ClusterView,
-        scope: Scope<'_>,
     ) -> PartialOutage {
-        let outages =
-            self.list_outages_of_subjects(attempts, subjects, &find_subject, cluster, scope);
+        let outages = self.list_outages_of_subjects(attempts, subjects, &find_subject, cluster);
 
         // Of equally long outages, the first one is reported.
         let Some(longest) = outages.iter().rev().max_by_key(|one| one.period.duration) else {
@@ -150,7 +146,6 @@ impl OutageMeter<'_> {
         subjects: usize,
         find_subject: impl Fn(&Attempt) -> usize,
         cluster: &ClusterView,
-        scope: Scope<'_>,
     ) -> Vec<SubjectOutage> {
         let mut outages = Vec::new();
         if cluster.delays.is_empty() {
@@ -192,7 +187,7 @@ impl OutageMeter<'_> {
                 (Series::Reads, &reads, &writes),
             ] {
                 let answers = || list_answers(own);
-                for period in self.find_outages([own, others], answers, cluster, scope) {
+                for period in self.find_outages([own, others], answers, cluster, None) {
                     outages.push(SubjectOutage {
                         subject,
                         series,

@@ -1,6 +1,8 @@
 //! An operator's commands, and the faults within one host.
 #![cfg(native_runner)]
 
+use std::collections::BTreeMap;
+
 use super::parse_results;
 use super::servers::{create_ready_store, describe_fault, find_times};
 use crate::folder::Folder;
@@ -12,6 +14,22 @@ fn send(command: &str, node: u32) -> String {
         "admin",
         &format!("target = {node}; at = '200ms'; command = '{command}'"),
     )
+}
+
+/// Returns the longest time between two answers of the workload, without the final read.
+fn read_longest_silence_ms(folder: &Folder) -> u64 {
+    let table = folder.read("results/test/0x0/ops.csv");
+    let mut answers = Vec::new();
+
+    for row in csv::Reader::from_reader(table.as_bytes()).deserialize() {
+        let row: BTreeMap<String, String> = row.unwrap();
+        if row["outcome"] == "ok" && row["f"] != "final-read" {
+            answers.push(row["return_ns"].parse::<u64>().unwrap() / 1_000_000);
+        }
+    }
+
+    let gaps = answers.windows(2).map(|pair| pair[1] - pair[0]);
+    gaps.max().unwrap()
 }
 
 fn read_longest_outage_ms(folder: &Folder) -> f64 {
@@ -128,10 +146,9 @@ fn paused_process_and_blocked_clients_get_no_answers() {
         let ticks = "sh -c '{{ bin }} serve & while :; do echo tick; sleep 0.1; done'";
         let folder =
             create_ready_store(1, &format!("processes = [\"{ticks}\"]"), &send(command, 0));
-        assert!(
-            (550.0..1_000.0).contains(&read_longest_outage_ms(&folder)),
-            "{command}"
-        );
+        folder.atropos("run test.toml").with(0);
+        let silence = read_longest_silence_ms(&folder);
+        assert!((550..1_000).contains(&silence), "{command}: {silence}");
 
         let ticks = find_times(&folder, "0x0/n0", "tick");
         let has_gap = !ticks.iter().any(|time| (0.21..0.79).contains(time));

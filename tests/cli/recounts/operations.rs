@@ -18,12 +18,16 @@ pub(super) struct Settings {
     /// `clients.until`, or else the duration.
     pub(super) until: Nanos,
     pub(super) retry: Nanos,
+    /// False if clients send each operation only once.
+    pub(super) repeats_requests: bool,
+    pub(super) in_flight: Option<usize>,
     pub(super) min_outage: Nanos,
     pub(super) clients: u64,
     pub(super) keys: u64,
     /// The region of each client. It is empty without a topology.
     pub(super) regions: Vec<&'static str>,
     pub(super) fault_times: Vec<Nanos>,
+    pub(super) fault_ends: Vec<Nanos>,
     pub(super) data: Data,
 }
 

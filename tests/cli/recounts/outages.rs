@@ -64,11 +64,12 @@ impl Outage {
 impl<'a> OutageRecount<'a> {
     pub(super) fn new(operations: &[Operation], settings: &'a Settings, run_end: Nanos) -> Self {
         let mut accesses = Vec::new();
-        for operation in operations {
+        for (index, operation) in operations.iter().enumerate() {
             if has_lost_conflict(operation, operations, settings) {
                 continue;
             }
 
+            let invoked = find_first_request(&operations[..=index], settings, run_end);
             for key in operation.list_keys(settings) {
                 let participant = settings.count_participants().map(|count| key % count);
                 accesses.push(Access {
@@ -76,13 +77,15 @@ impl<'a> OutageRecount<'a> {
                     shard: operation.shard.or(participant).unwrap_or(0),
                     client: operation.process % settings.clients,
                     is_read: operation.is_read(),
-                    invoked: operation.invoked,
-                    ended: operation.returned.unwrap_or(run_end).max(operation.invoked),
+                    invoked,
+                    ended: operation.returned.unwrap_or(run_end).max(invoked),
                     is_pending: operation.returned.is_none(),
                     has_answer: operation.answered_at().is_some(),
                 });
             }
         }
+
+        accesses.sort_by_key(|one| one.invoked);
 
         let faults = settings.fault_times.iter().copied();
         let since = match list_answers(&accesses).first() {
@@ -102,7 +105,7 @@ impl<'a> OutageRecount<'a> {
 
     /// Returns the outages of all operations of the whole cluster.
     pub(super) fn list_outages_of_cluster(&self) -> Vec<Outage> {
-        self.find_outages(&self.accesses, Series::All, None, None)
+        self.find_outages(&self.accesses, Series::All, None)
     }
 
     /// Adds the object `outages`.
@@ -153,10 +156,10 @@ impl<'a> OutageRecount<'a> {
         let mut of_shards = Vec::new();
         for shard in shards.iter().filter(|_| self.has_shards) {
             let own = self.select(|one| one.shard == *shard);
-            of_shards.extend(self.find_outages(&own, series, Some(*shard), None));
+            of_shards.extend(self.find_outages(&own, series, Some(*shard)));
         }
 
-        let of_cluster = self.find_outages(&self.accesses, series, None, None);
+        let of_cluster = self.find_outages(&self.accesses, series, None);
         let all = [of_shards.clone(), of_cluster].concat();
         let count = match of_shards.len() {
             0 => all.len(),
@@ -228,13 +231,11 @@ impl<'a> OutageRecount<'a> {
 
     /// `owners` are the keys or the clients, in the order that decides between equal outages.
     fn recount_owners(&self, owners: &[u64], find_owner: fn(&Access) -> u64) -> Figures {
-        let of_cluster = self.list_outages_of_cluster();
-
         let mut all = Vec::new();
         for owner in owners {
             let own = self.select(|one| find_owner(one) == *owner);
             for series in [Series::All, Series::Writes, Series::Reads] {
-                let outages = self.find_outages(&own, series, Some(*owner), Some(&of_cluster));
+                let outages = self.find_outages(&own, series, Some(*owner));
                 all.extend(outages.into_iter().map(|outage| (series, outage)));
             }
         }
@@ -280,20 +281,14 @@ impl<'a> OutageRecount<'a> {
         group
     }
 
-    /// `accesses` are the reads and writes of `owner`. Only keys and clients have `of_cluster`.
-    fn find_outages(
-        &self,
-        accesses: &[Access],
-        series: Series,
-        owner: Option<u64>,
-        of_cluster: Option<&[Outage]>,
-    ) -> Vec<Outage> {
+    /// `accesses` are the reads and writes of `owner`.
+    fn find_outages(&self, accesses: &[Access], series: Series, owner: Option<u64>) -> Vec<Outage> {
         let (own, others): (Vec<Access>, Vec<Access>) =
             accesses.iter().partition(|one| series.includes(one));
         let all_waits = self.list_waits(&own);
         let mut outages = Vec::new();
 
-        // Rule 4.
+        // Rule 5.
         let limits = [vec![0], list_answers(&own), vec![Nanos::MAX]].concat();
         for pair in limits.windows(2) {
             let [previous_answer, next_answer] = [pair[0], pair[1]];
@@ -301,14 +296,19 @@ impl<'a> OutageRecount<'a> {
             let clipped = all_waits.iter().map(clip);
             let waits: Vec<Span> = clipped.filter(|(from, to)| from < to).collect();
 
-            for waits in self.split_at_long_pauses(&waits, of_cluster) {
+            for waits in self.split_at_long_pauses(&waits) {
                 let (start, end) = (waits[0].0, waits[waits.len() - 1].1);
                 let usual_end = end + find_usual_pause(waits);
+                let seen_until = if self.settings.repeats_requests {
+                    usual_end
+                } else {
+                    end + self.settings.min_outage
+                };
 
                 outages.push(Outage {
                     start,
                     end,
-                    is_lower_bound: next_answer > usual_end,
+                    is_lower_bound: next_answer > seen_until,
                     lasts_to_end: next_answer == Nanos::MAX
                         && self.lasts_to_end((start, end), usual_end, &others),
                     owner,
@@ -316,7 +316,7 @@ impl<'a> OutageRecount<'a> {
             }
         }
 
-        // Rule 6.
+        // Rule 7.
         outages.retain(|outage| outage.duration() >= self.settings.min_outage);
         outages
     }
@@ -327,14 +327,18 @@ impl<'a> OutageRecount<'a> {
         has_failed || access.ended - access.invoked >= self.settings.min_outage
     }
 
-    /// Rule 3.
+    /// Rules 3 and 4.
     fn list_waits(&self, accesses: &[Access]) -> Vec<Span> {
         let mut waits = Vec::new();
 
         for (index, access) in accesses.iter().enumerate() {
             if self.is_delayed(access) {
                 let later = accesses[index..].iter().filter(|one| one.has_answer);
-                let end = later.map(|one| one.ended).fold(access.ended, Nanos::min);
+                let mut end = later.map(|one| one.ended).fold(access.ended, Nanos::min);
+                if !self.settings.repeats_requests {
+                    end = end.min(access.invoked + self.settings.min_outage);
+                }
+
                 waits.push((access.invoked.max(self.since), end));
             }
         }
@@ -343,31 +347,29 @@ impl<'a> OutageRecount<'a> {
         unite(waits)
     }
 
-    /// Rule 5, and the rule of five waits for keys and clients.
-    fn split_at_long_pauses<'w>(
-        &self,
-        waits: &'w [Span],
-        of_cluster: Option<&[Outage]>,
-    ) -> Vec<&'w [Span]> {
-        let has_five_own_waits = of_cluster.is_some_and(|outages| {
-            let middles = waits.iter().map(|(start, end)| start + (end - start) / 2);
-            let is_own = |at: &Nanos| !outages.iter().any(|one| (one.start..one.end).contains(at));
-            middles.filter(is_own).count() >= 5
-        });
+    /// Rule 6.
+    fn split_at_long_pauses<'w>(&self, waits: &'w [Span]) -> Vec<&'w [Span]> {
+        let changes = [&self.settings.fault_times[..], &self.settings.fault_ends].concat();
+        let has_change = |from, to| changes.iter().any(|at| from < *at && *at <= to);
+        let mut outages = Vec::new();
 
-        let total: Nanos = waits.iter().map(|(start, end)| end - start).sum();
-        let is_long = |from: Nanos, to: Nanos| {
-            to - from > SECOND && to - from > total && has_answer(&self.accesses, from, to)
-        };
+        for waits in waits.chunk_by(|a, b| b.0 - a.1 <= SECOND || !has_change(a.1, b.0)) {
+            let total: Nanos = waits.iter().map(|(start, end)| end - start).sum();
+            let is_long = |from: Nanos, to: Nanos| {
+                to - from > SECOND && to - from > total && has_answer(&self.accesses, from, to)
+            };
 
-        let stay_together = |a: &Span, b: &Span| has_five_own_waits || !is_long(a.1, b.0);
-        waits.chunk_by(stay_together).collect()
+            outages.extend(waits.chunk_by(|a, b| waits.len() >= 5 || !is_long(a.1, b.0)));
+        }
+
+        outages
     }
 
     /// No answer follows the outage. `others` are the operations of the other kind.
     fn lasts_to_end(&self, (start, end): Span, usual_end: Nanos, others: &[Access]) -> bool {
         let stop_early = self.settings.until < self.run_end;
-        if !stop_early && !has_answer(&self.accesses, end, Nanos::MAX) {
+        let is_tested = self.settings.repeats_requests || self.run_end <= usual_end;
+        if is_tested && !stop_early && !has_answer(&self.accesses, end, Nanos::MAX) {
             return true;
         }
 
@@ -390,6 +392,23 @@ impl<'a> OutageRecount<'a> {
     fn select(&self, is_selected: impl Fn(&Access) -> bool) -> Vec<Access> {
         self.accesses.iter().copied().filter(is_selected).collect()
     }
+}
+
+/// Returns the time at which the last of `operations` left the queue of its client.
+fn find_first_request(operations: &[Operation], settings: &Settings, run_end: Nanos) -> Nanos {
+    let (own, earlier) = operations.split_last().unwrap();
+    let Some(in_flight) = settings.in_flight.filter(|_| !settings.repeats_requests) else {
+        return own.invoked;
+    };
+
+    let is_of_client =
+        |one: &&Operation| one.process % settings.clients == own.process % settings.clients;
+    let earlier = earlier.iter().filter(is_of_client);
+
+    let mut ends: Vec<Nanos> = earlier.map(|one| one.returned.unwrap_or(run_end)).collect();
+    ends.sort_unstable();
+    let free = ends.iter().nth_back(in_flight - 1);
+    free.map_or(own.invoked, |free| own.invoked.max(*free))
 }
 
 fn has_lost_conflict(operation: &Operation, all: &[Operation], settings: &Settings) -> bool {

@@ -93,11 +93,14 @@ impl DrawnScenario {
             warmup: choose(g, &[0, 300, 1_000]) * MS,
             until: duration - choose(g, &[0, 0, 0, 1_200]) * MS,
             retry: choose(g, &[80, 200, 600]) * MS,
+            repeats_requests: true,
+            in_flight: None,
             min_outage: choose(g, &[100, 100, 450]) * MS,
             clients: choose(g, &[1, 2, 4]),
             keys: choose(g, &[2, 3, 7]),
             regions: Vec::new(),
             fault_times: Vec::new(),
+            fault_ends: Vec::new(),
             data: Data::Registers,
         };
 
@@ -115,6 +118,10 @@ impl DrawnScenario {
             format!("clients.reads = {}", choose(g, &[0, 2, 2, 2])),
             choose(g, &LOADS).to_owned(),
         ];
+
+        if lines.iter().any(|line| line.ends_with("in_flight = 1")) {
+            settings.in_flight = Some(1);
+        }
 
         if settings.until < duration {
             lines.push(format!("clients.until = '{}ns'", settings.until));
@@ -153,6 +160,9 @@ impl DrawnScenario {
 impl Contestant {
     fn draw(name: &'static str, system: &System, mut settings: Settings, g: &mut Gen) -> Self {
         settings.data = system.data;
+        settings.repeats_requests = !["'abd'", "'aerospike'", "'two-phase-commit'"]
+            .iter()
+            .any(|protocol| system.keys.contains(protocol));
 
         // The faults do not overlap, so that none is skipped.
         let mut faults = Vec::new();
@@ -174,6 +184,7 @@ impl Contestant {
 
             faults.push(format!("{{ {fault}, at = '{at}ns', for = '{lasts}ns' }}"));
             settings.fault_times.push(at);
+            settings.fault_ends.push(at + lasts);
             at += lasts + choose(g, &[300, 1_300]) * MS;
         }
 
