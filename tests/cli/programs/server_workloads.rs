@@ -2,6 +2,8 @@
 //! the module of `atropos new servers`.
 #![cfg(native_runner)]
 
+mod client_module;
+
 use super::{has_interpreter, parse_results};
 use crate::folder::Folder;
 

@@ -1,0 +1,105 @@
+//! The module `atropos_client.py` copes with the habits of drivers, or names the client's mistake.
+
+use super::{has_interpreter, parse_results};
+use crate::folder::{Ended, Folder, create_command};
+
+const LOG: &str = "results/test/0x0/c0.log";
+
+fn create_folder() -> Option<Folder> {
+    let folder = has_interpreter("python3").then(|| Folder::new("client-module"))?;
+    folder.atropos("new servers").with(0);
+    Some(folder)
+}
+
+fn run_habit(folder: &Folder, habit: &str, workload: &str) -> Ended {
+    folder.write("habits.py", include_str!("habits.py"));
+    folder.write(
+        "test.toml",
+        format!(
+            "edition = 2\nprotocol = 'servers'\nnodes = 1\nduration = '2s'\nseed = 0\n\
+             clients = {{ count = 1, think = '20ms' }}\n\
+             [servers]\nprocesses = ['sleep 100']\nworkload = '{workload}'\n\
+             client = 'habits.py'\nclient_arguments = ['{habit}']\n\
+             verify_determinism = false\nturn_timeout = '10m'"
+        ),
+    );
+    folder.atropos("run test.toml --json")
+}
+
+#[test]
+fn results_are_converted_or_rejected() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    folder.write("results.py", include_str!("client_results.py"));
+
+    let mut python = create_command("python3");
+    python.arg("results.py").current_dir(&folder.0);
+    Ended::new(python.output().unwrap()).with(0);
+}
+
+#[test]
+fn bytes_are_read_as_integers() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    run_habit(&folder, "bytes", "lin-kv").with(0);
+}
+
+#[test]
+fn cas_that_returns_none_is_a_mistake_of_the_client() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+
+    let error = run_habit(&folder, "cas-returns-none", "lin-kv").with(2).err;
+    assert!(
+        error.contains("the method `cas` of the client returned None"),
+        "{error}"
+    );
+}
+
+#[test]
+fn failed_assert_is_named_in_the_log() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    run_habit(&folder, "asserts", "lin-kv").with(0);
+
+    let log = folder.read(LOG);
+    let expected = "`read` raised AssertionError: the row is corrupt (habits.py:";
+    assert!(log.contains(expected), "{log}");
+}
+
+#[test]
+fn error_of_a_lazy_result_fails_only_its_read() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+
+    let results = parse_results(&run_habit(&folder, "none", "g-set").with(0));
+    assert_eq!(results["operations"]["fail"], 1);
+}
+
+#[test]
+fn output_of_libraries_goes_to_the_log() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    run_habit(&folder, "prints", "lin-kv").with(0);
+
+    let log = folder.read(LOG);
+    for line in ["Assertion output", "driver is loaded", "has connected"] {
+        assert!(log.contains(line), "{log}");
+    }
+}
+
+#[test]
+fn server_may_refuse_the_second_pass_of_a_watch() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+
+    let results = parse_results(&run_habit(&folder, "compacts", "watch").with(0));
+    assert_eq!(results["operations"]["fail"], 1);
+}
