@@ -3,6 +3,7 @@
 #![cfg(native_runner)]
 
 mod client_module;
+mod gallery;
 
 use super::{has_interpreter, parse_results};
 use crate::folder::Folder;
