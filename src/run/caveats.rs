@@ -41,6 +41,7 @@ pub(super) enum CaveatKind {
     MappedFile,
     RestartedProcess,
     FailedShutdown,
+    ClientWarning,
     MissingFlush,
     FaultCutShort,
     IgnoredValueSize,

@@ -38,6 +38,8 @@ const AVAILABILITY: CheckSpec = CheckSpec {
 const MIN_FAILED_REQUESTS: u64 = 10;
 /// A fifth of the compare-and-sets of a written register succeed, so fewer can conflict by chance.
 const MIN_CONFLICTS: u64 = 100;
+/// The client of a server begins the `text` of an error with this mark to get a warning.
+const WARNING_MARK: &str = "warning: ";
 
 /// The figures and logs that only the run of a program has.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -313,6 +315,14 @@ impl ProgramReport {
             warnings.extend(text.clone().map(|text| (kind, text)));
         }
 
+        let errors = self.clients.errors.values();
+        let mut marked = errors.filter_map(|text| text.strip_prefix(WARNING_MARK));
+        if let Some(first) = marked.next() {
+            let count = pluralize(marked.count() as u64 + 1, "operation", "operations");
+            let text = format!("the client program has left {count} without a result: {first}");
+            warnings.push((CaveatKind::ClientWarning, text));
+        }
+
         if servers.process_restarts > 0 {
             let count = pluralize(servers.process_restarts, "time", "times");
             let text = format!(
@@ -517,6 +527,9 @@ impl ProgramReport {
             checker.check_history(&outcome.history, max_steps, limits)
         });
         let mut report = expect_valid_history(checked);
+        if self.servers.is_some() {
+            report.excuse_missing_echoes();
+        }
 
         let has_missing_data = report.violations.iter().any(|one| one.is_eventual);
         let may_keep_faults = scenario

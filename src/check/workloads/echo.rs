@@ -6,6 +6,8 @@ use super::findings::Findings;
 use super::{WorkloadAnomaly, WorkloadReport, find_last_event};
 use crate::history::{Completion, HistoryOperation, Value};
 
+const ECHOED: &str = "echoed";
+
 pub(super) fn check(operations: &[HistoryOperation]) -> WorkloadReport {
     let mut findings = Findings::default();
     let mut echoed = 0;
@@ -33,8 +35,29 @@ pub(super) fn check(operations: &[HistoryOperation]) -> WorkloadReport {
         }
     }
 
+    create_report(findings, echoed)
+}
+
+fn create_report(findings: Findings, echoed: u64) -> WorkloadReport {
     let missing_evidence = (echoed == 0).then_some("no echo has completed");
-    findings.into_report(vec![("echoed", echoed)], missing_evidence)
+    findings.into_report(vec![(ECHOED, echoed)], missing_evidence)
+}
+
+impl WorkloadReport {
+    /// A real server may refuse requests during a fault, so only its responses are judged.
+    pub(crate) fn excuse_missing_echoes(&mut self) {
+        let missing = WorkloadAnomaly::MissingEcho.name();
+        let count = self.violations.len();
+        self.violations.retain(|one| one.kind != missing);
+
+        if count > 0 && self.violations.is_empty() {
+            let echoed = self.count(ECHOED).unwrap_or(0);
+            *self = WorkloadReport {
+                operations: self.operations,
+                ..create_report(Findings::default(), echoed)
+            };
+        }
+    }
 }
 
 /// Maelstrom records the whole body of the response, and atropos only its field `echo`.

@@ -60,15 +60,15 @@ fn cas_that_returns_none_is_a_mistake_of_the_client() {
 }
 
 #[test]
-fn failed_assert_is_named_in_the_log() {
+fn failed_assert_gets_a_warning() {
     let Some(folder) = create_folder() else {
         return;
     };
-    run_habit(&folder, "asserts", "lin-kv").with(0);
 
-    let log = folder.read(LOG);
+    let results = parse_results(&run_habit(&folder, "asserts", "lin-kv").with(0));
+    let warnings = results["warnings"].to_string();
     let expected = "`read` raised AssertionError: the row is corrupt (habits.py:";
-    assert!(log.contains(expected), "{log}");
+    assert!(warnings.contains(expected), "{warnings}");
 }
 
 #[test]

@@ -29,8 +29,7 @@ const SWITCHES: [[&str; 4]; 3] = [
 /// Switches between spaces, and the reason why they pass.
 type Passes = &'static [(&'static str, &'static str)];
 
-/// All workloads but `echo`, which demands each answer.
-const WITHOUT_ANSWER: Passes = &[
+const IN_ALL_ROWS: Passes = &[
     ("answers-late", "legal: unknown outcome"),
     ("refuses", "legal: no effect"),
 ];
@@ -49,7 +48,7 @@ const ROWS: &[(&str, Passes)] = &[
     (
         "echo",
         &[(
-            "loses-all loses-last loses-middle loses-at-rest repeats reorders goes-back",
+            "loses-all loses-last loses-middle loses-at-rest repeats reorders goes-back refuses-falsely",
             "legal: no state",
         )],
     ),
@@ -141,9 +140,7 @@ fn run_switch(workload: &str, switch: &str, seed: u64) -> (String, String) {
 /// Returns the cell of the manual, or what contradicts the row.
 fn fill_cell(workload: &str, passes: Passes, switch: &str) -> Result<String, String> {
     let has_switch = |(switches, _): &&(&str, &str)| switches.split(' ').any(|one| one == switch);
-    let is_echo = workload == "echo";
-    let common = if is_echo { &[] } else { WITHOUT_ANSWER };
-    let reason = passes.iter().chain(common).find(has_switch);
+    let reason = passes.iter().chain(IN_ALL_ROWS).find(has_switch);
 
     // The errors of a `pn-counter` can add up to 0.
     let seeds = if reason.is_some() { 0..1 } else { 0..3 };
@@ -154,7 +151,7 @@ fn fill_cell(workload: &str, passes: Passes, switch: &str) -> Result<String, Str
     };
 
     match (verdict.as_str(), reason) {
-        ("invalid", None) if is_echo || switch != "refuses-all" => Ok(format!("`{cause}`")),
+        ("invalid", None) if switch != "refuses-all" => Ok(format!("`{cause}`")),
         ("unknown", None) if switch == "refuses-all" => Ok("`unknown`".to_owned()),
         _ => Err(format!("{workload} with {switch}: {verdict} ({cause})")),
     }
@@ -229,8 +226,7 @@ fn table_of_missing_answers_is_true() {
 #[test]
 #[ignore = "takes minutes"]
 fn deep_search_finds_nothing_without_a_switch() {
-    // Each fault that delays an answer fails `echo`.
-    for (workload, _) in ROWS.iter().filter(|row| row.0 != "echo") {
+    for (workload, _) in ROWS {
         let folder = write_scenario(workload, "", "preset = 'deep'", "");
         let ended = folder.atropos("sweep test.toml --seeds 0..100");
 
