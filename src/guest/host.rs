@@ -3,19 +3,22 @@
 //! The owner sets the time, passes on what has happened, and then calls [`Host::run`].
 
 use std::cell::RefCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::path::PathBuf;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use super::host_files::{copy_files, empty_folders_in_memory, read_log_files, write_system_files};
 use super::kernel::{
     DamageKind, DeadPort, Devices, Disk, DiskEvent, DiskImage, DiskRules, Kernel, KernelLink,
-    ProgramIndex, SdkOutput, Segment, SocketEvent, Sockets, SyncOutcome, find_ip_address,
+    ProgramIndex, SdkOutput, Segment, SocketEvent, Sockets, SyncOutcome, UnreadOutput,
+    find_ip_address,
 };
 use super::lockstep::SIGTERM;
 use super::servers::{CommandLine, HostSettings};
-use super::{End, Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig, Turn};
+use super::{
+    End, FileDamage, Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig, Turn,
+};
 use crate::base::{Address, Draw, NodeId, Probability, SimDuration, SimTime};
 
 pub(crate) struct Host {
@@ -75,8 +78,25 @@ pub(crate) enum HostEvent {
     Note(String),
     /// A line that a program has written for the SDKs of Antithesis.
     SdkLine(ProgramIndex, String),
-    /// What a fault has done to the files.
-    Damage(String),
+    Damage(FileDamage),
+}
+
+/// Reaches a host at the end of a run, whichever node or client owns it.
+pub(crate) struct SdkProbe(Weak<RefCell<Kernel>>);
+
+impl SdkProbe {
+    /// Returns what the programs of the host have left unread, until now and at each kill.
+    pub(crate) fn take_unread_output(&self) -> Option<BTreeSet<UnreadOutput>> {
+        let kernel = self.0.upgrade()?;
+        let mut kernel = kernel.borrow_mut();
+
+        for program in 0..kernel.devices.as_ref()?.programs {
+            kernel.collect_unread_output(program, SimTime::MAX);
+        }
+        Some(std::mem::take(
+            &mut kernel.devices.as_mut()?.sdk_output.unread,
+        ))
+    }
 }
 
 impl Host {
@@ -124,6 +144,10 @@ impl Host {
 
         let copy = Inspection::find_current().copy;
         self.copy = copy.map(|(at, folder)| (start + at.since(SimTime::ZERO), folder));
+    }
+
+    pub(crate) fn create_sdk_probe(&self) -> SdkProbe {
+        SdkProbe(Rc::downgrade(&self.kernel))
     }
 
     pub(crate) fn read_steady_clock(&self) -> SimTime {
@@ -357,8 +381,11 @@ impl Host {
         })?;
 
         for loss in losses.iter().filter(|loss| loss.is_visible) {
-            let note = format!("the crash has lost {}", loss.description);
-            self.events.push(HostEvent::Damage(note));
+            self.events.push(HostEvent::Damage(FileDamage {
+                text: format!("the crash has lost {}", loss.description),
+                path: loss.path.clone(),
+                lost_writes: loss.written_at.clone(),
+            }));
         }
 
         let changes: u64 = losses.iter().map(|loss| loss.changes).sum();
@@ -431,6 +458,9 @@ impl Host {
         let Some(mut program) = self.programs.get_mut(index).and_then(Option::take) else {
             return;
         };
+
+        let wake = program.deadline.unwrap_or(SimTime::MAX);
+        self.kernel.borrow_mut().collect_unread_output(index, wake);
 
         if let Err(failure) = program.guest.kill() {
             self.events.push(HostEvent::Ended(index, failure, None));

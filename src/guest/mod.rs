@@ -10,6 +10,7 @@
 //!   of [`ServerConfig`] on one kernel, with the `host_files` of its system. Faults aim at its `moments`.
 //!   `wire` has what the library and the kernel agree on.
 //! * `usage` measures what native programs take of the real machine, and `inspection` looks into them.
+//! * `log` keeps the lines of a program, and `clues` ranks them. `loose_json` splits its assertions.
 //! * `wasm` runs a WebAssembly module.
 //!
 //! Below layer 9, only this folder uses files, processes and the real time. The real time only ends
@@ -23,6 +24,7 @@
 
 #[cfg(unix)]
 mod child;
+mod clues;
 #[cfg(target_os = "linux")]
 mod fork_server;
 mod host;
@@ -36,6 +38,7 @@ mod language;
 mod lifeline;
 mod lockstep;
 mod log;
+mod loose_json;
 pub(crate) mod moments;
 #[cfg(unix)]
 mod native;
@@ -57,14 +60,18 @@ mod wire;
 
 #[cfg(unix)]
 pub(crate) use child::abandon_current_turns;
-pub(crate) use host::{Host, HostEvent, HostTime};
+pub(crate) use clues::{FileDamage, Mention, Severity};
+pub(crate) use host::{Host, HostEvent, HostTime, SdkProbe};
 pub(crate) use inspection::Inspection;
-pub(crate) use kernel::{DiskEvent, DiskImage, Segment, SyncOutcome, find_host, find_ip_address};
+pub(crate) use kernel::{
+    DiskEvent, DiskImage, Segment, SyncOutcome, UnreadOutput, find_host, find_ip_address,
+};
 pub(crate) use language::RunnerKind;
 pub(crate) use lockstep::{
     End, Guest, GuestFailure, Input, MIN_SLEEP, Output, START_OF_RUN_NS, Turn,
 };
 pub(crate) use log::NodeLog;
+pub(crate) use loose_json::LooseObject;
 pub(crate) use program::{Program, check_environment};
 pub(crate) use repetition::repeat_with_other_processes;
 pub(crate) use servers::{

@@ -8,6 +8,7 @@ use std::fmt;
 
 use super::{LogEvent, Role, StateEvent, Subject};
 use crate::base::{Digest, NodeId};
+use crate::guest::FileDamage;
 use crate::history::Value;
 
 thread_local! {
@@ -144,8 +145,9 @@ pub(crate) enum ObservationMeaning {
     RoleInGroup,
     /// A line in the log of a real server.
     Log,
-    /// A line that atropos or an operator's command has added to such a log.
+    /// The words of atropos or of an operator's command, and not those of the node.
     Remark,
+    Damage(Box<FileDamage>),
 }
 
 impl ObservationSummary {

@@ -140,12 +140,8 @@ fn format_remarks(report: &ProgramReport) -> String {
         row("workload", counts.collect::<Vec<_>>().join(", "));
 
         if let count @ 1.. = workload.set_losses.on_other_nodes {
-            row(
-                "",
-                format!(
-                    "`losses` omits {count} of the lost elements, which another node still has"
-                ),
-            );
+            let elements = pluralize(count, "lost element is", "lost elements are");
+            row("", format!("{elements} still on another node"));
         }
     }
 

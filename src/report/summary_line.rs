@@ -73,6 +73,13 @@ fn describe_run(outcome: &Outcome, expected: Option<bool>, form: Form) -> String
         private.blocked_work.clone(),
     ];
 
+    // The reason for the verdict of a program is long, so its notes share one sentence.
+    let mut notes = notes.to_vec();
+    if outcome.program.is_some() {
+        let all = Vec::from_iter(notes.into_iter().flatten());
+        notes = vec![(!all.is_empty()).then(|| all.join("; "))];
+    }
+
     let losses = losses.map(|losses| format!("{losses}; {}", describe_checked_levels(&levels)));
     surround_verdict(losses.as_deref(), &verdict, &notes)
 }

@@ -115,11 +115,15 @@ impl Recording {
                 observation.meaning,
                 ObservationMeaning::Role(..) | ObservationMeaning::RoleInGroup
             );
+            let is_of_simulator = matches!(
+                observation.meaning,
+                ObservationMeaning::Remark | ObservationMeaning::Damage(_)
+            );
             let is_of_other_key = key
                 .zip(observation.key.as_ref())
                 .is_some_and(|(key, other)| key != other);
 
-            is_own && !is_role && !is_of_other_key
+            is_own && !is_role && !is_of_simulator && !is_of_other_key
         };
 
         let relevant = || self.observations.iter().rev().filter(is_relevant);

@@ -11,6 +11,7 @@ use super::outline::{fit_difference, fit_text};
 use super::recording::{Delivery, Message, Observation, Recording};
 use super::states::{Change, Part};
 use crate::base::SortIndirectly;
+use crate::monitor::ObservationMeaning;
 use crate::process::StateDescription;
 
 const MAX_EFFECTS_OF_KIND: usize = 3;
@@ -83,14 +84,15 @@ impl Recording {
         later.take_while(move |message| message.find_source() == Some(step))
     }
 
-    /// Includes the observations that waited for a sync.
+    /// Includes the observations that waited for a sync, but not those of the simulator.
     pub(super) fn list_reported(&self, step: usize) -> impl Iterator<Item = &Observation> {
         let read = |index: &u32| &self.observations[*index as usize];
         let sorted = &self.outputs.observations;
         let first = sorted.partition_point(|index| read(index).origin.created_in < step);
 
         let later = sorted[first..].iter().map(read);
-        later.take_while(move |observation| observation.origin.created_in == step)
+        let own = later.take_while(move |observation| observation.origin.created_in == step);
+        own.filter(|observation| observation.meaning != ObservationMeaning::Remark)
     }
 
     pub(super) fn find_handler(&self, step: usize) -> Handler {

@@ -17,10 +17,10 @@ use crate::base::{NodeId, SimDuration, SimTime, SortIndirectly};
 use crate::check::ConsistencyPromise;
 use crate::history::{Completion, Value};
 use crate::monitor::{
-    CONVERGENCE, DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS, ObservationMeaning, PROGRAM_CHECK,
-    Role,
+    ASSERTIONS, CONVERGENCE, DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS, ObservationMeaning,
+    PROGRAM_CHECK, Role,
 };
-use crate::run::{CheckResult, LIVENESS, Outcome, PANIC};
+use crate::run::{Cause, CheckResult, LIVENESS, Outcome, PANIC};
 
 const MAX_OPERATIONS: usize = 6;
 const MAX_REQUESTS: usize = 3;
@@ -151,6 +151,9 @@ impl<'a> Explanation<'a> {
                         format!("The timeline reached its limit at {end}, before the failure."),
                         None,
                     );
+                }
+                None if recording.has_servers && check.name == ASSERTIONS.name => {
+                    explanation.explain_assertion(check, outcome.cause());
                 }
                 None if check.name == PANIC => explanation.explain_panic(check, has_failing_step),
                 None if check.name == EXCLUSIVE_LEASES.name && check.at <= Some(outcome.ended) => {
@@ -842,6 +845,33 @@ impl<'a> Explanation<'a> {
             self.explain_chain(election);
         }
         self.explain_chain(last);
+    }
+
+    /// The claim says which assertion has failed. The cause has no node if the host is a client.
+    fn explain_assertion(&mut self, check: &CheckResult, cause: Option<&Cause>) {
+        let recording = self.recording;
+        self.add_claim(check);
+
+        let lane = cause
+            .and_then(|cause| cause.nodes.first())
+            .map(|node| node.index());
+        let is_failing = |step: &Step| {
+            Some(step.time) == check.at
+                && lane.map_or(step.lane >= recording.nodes, |lane| step.lane == lane)
+        };
+        let Some(step) = recording.steps.iter().rposition(is_failing) else {
+            return;
+        };
+
+        let Step { time, lane, .. } = recording.steps[step];
+        let text = format!(
+            "This happened on {} at {}.",
+            recording.label_lane(lane),
+            format_time(time)
+        );
+        self.add_numbered(text, Subject::Step(step));
+        self.suggest_focus(Rank::Origin, step);
+        self.explain_chain(step);
     }
 
     fn explain_panic(&mut self, check: &CheckResult, has_failing_step: bool) {

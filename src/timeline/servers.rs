@@ -1,13 +1,15 @@
 //! Explains a failure of real servers by their segments, their files and their logs.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use super::explanation::{Explanation, Subject, format_time, quote};
 use super::operations::PlacedOperation;
 use super::recording::{Delivery, Message, Observation, Recording};
 use crate::base::long_text::escape_terminal_controls;
 use crate::base::{Digest, Seed, SimTime, pluralize};
-use crate::guest::NodeLog;
+use crate::guest::{FileDamage, Mention, NodeLog, Severity};
 use crate::monitor::ObservationMeaning;
 use crate::run::{Outcome, Watcher, unfold};
 use crate::scenario::Scenario;
@@ -16,6 +18,26 @@ use crate::scenario::Scenario;
 const DATA: &str = "data";
 /// A failover of Redis logs about 20, and a power cut of a store on LevelDB damages as many files.
 const MAX_LINES: usize = 24;
+
+/// So many lines that name a failure precede the other lines.
+const MAX_ALARMS: usize = 4;
+
+/// Connects the damage to a file with the failure.
+#[derive(Clone, Copy)]
+enum Clue<'a> {
+    /// The host has made a lost write while it served the first operation of the violation.
+    LostWrite(SimTime),
+    Logged(Mention, &'a Observation),
+}
+
+impl Clue<'_> {
+    fn rank(self) -> (bool, Option<Mention>) {
+        match self {
+            Clue::LostWrite(_) => (true, None),
+            Clue::Logged(mention, _) => (false, Some(mention)),
+        }
+    }
+}
 
 /// The forms of all lines that the servers log in the same seed without faults.
 #[derive(Clone, Debug)]
@@ -64,6 +86,52 @@ impl Recording {
                 && operation.start <= message.sent
                 && Some(message.ended) <= operation.end
         })
+    }
+
+    /// `lines` are the lines of the logs that may explain the failure.
+    fn find_clue<'a>(
+        &self,
+        (report, damage): (&Observation, &FileDamage),
+        operation: Option<&PlacedOperation>,
+        lines: &[&'a Observation],
+    ) -> Option<Clue<'a>> {
+        let host = self.find_observer(report);
+
+        if let Some(operation) = operation
+            && let Some((_, answer)) = self.find_answer(operation)
+            && answer.from == host
+            && let Some(at) =
+                (damage.lost_writes.iter()).find(|at| (operation.start..=answer.sent).contains(*at))
+        {
+            return Some(Clue::LostWrite(*at));
+        }
+
+        let later = lines.iter().filter(|line| {
+            self.find_observer(line) == host && self.find_time(line) >= self.find_time(report)
+        });
+        let mentions = later.filter_map(|line| Some((damage.find_mention(&line.text)?, *line)));
+        let (mention, line) = mentions.min_by_key(|(mention, _)| Reverse(*mention))?;
+        Some(Clue::Logged(mention, line))
+    }
+
+    /// Returns the first line of each form that a host logs within `period`, but no host without faults.
+    fn list_unusual_lines(
+        &self,
+        healthy: &HealthyLog,
+        period: RangeInclusive<SimTime>,
+    ) -> Vec<&Observation> {
+        let mut forms = BTreeSet::new();
+
+        let is_unusual = |line: &&Observation| {
+            let is_due =
+                line.meaning == ObservationMeaning::Log && period.contains(&self.find_time(line));
+            let form = is_due.then(|| find_form(&line.text));
+
+            form.is_some_and(|form| {
+                !healthy.0.contains(&form) && forms.insert((self.find_observer(line), form))
+            })
+        };
+        self.observations.iter().filter(is_unusual).collect()
     }
 
     fn find_time(&self, observation: &Observation) -> SimTime {
@@ -119,24 +187,25 @@ impl Explanation<'_> {
         let since = first.map_or(SimTime::ZERO, |operation| operation.start);
         let until = self.failed_at.unwrap_or(SimTime::MAX);
 
-        // A host reports only the damage to its files while it starts.
-        let is_damage = |observation: &&Observation| {
-            recording.steps[observation.origin.released_in].is_restart
-                && observation.meaning == ObservationMeaning::Other
-                && recording.find_time(observation) <= until
-        };
-        let mut damage: Vec<_> = recording.observations.iter().filter(is_damage).collect();
+        let mut damage = Vec::new();
+        for report in &recording.observations {
+            if let ObservationMeaning::Damage(file) = &report.meaning
+                && recording.find_time(report) <= until
+            {
+                damage.push((report, &**file));
+            }
+        }
 
         // A host can serve a wrong state long after its damage, so earlier damage follows.
-        let earlier = damage.partition_point(|one| recording.find_time(one) < since);
+        let earlier = damage.partition_point(|(report, _)| recording.find_time(report) < since);
         damage.rotate_left(earlier);
 
         // The message about a server that has ended already quotes the damage.
         if is_end_of_server {
-            let steps = damage.iter().map(|damage| damage.origin.released_in);
+            let steps = damage.iter().map(|(report, _)| report.origin.released_in);
             self.steps.extend(steps);
         } else {
-            self.list_observations("Damage to files, as of each restart:", &damage);
+            self.list_damage(&damage, first, until);
         }
 
         let answer = first.and_then(|operation| recording.find_answer(operation));
@@ -146,6 +215,47 @@ impl Explanation<'_> {
         } else if let Some((_, answer)) = answer {
             self.list_new_log_lines(answer.from, answer.sent, until);
         }
+    }
+
+    /// The damage with the strongest clue comes first.
+    fn list_damage(
+        &mut self,
+        damage: &[(&Observation, &FileDamage)],
+        operation: Option<&PlacedOperation>,
+        until: SimTime,
+    ) {
+        if damage.is_empty() {
+            return;
+        }
+
+        let recording = self.recording;
+        let unknown = HealthyLog(BTreeSet::new());
+        let healthy = recording.healthy_log.as_ref().unwrap_or(&unknown);
+        let lines = recording.list_unusual_lines(healthy, SimTime::ZERO..=until);
+
+        let find_clue = |one: &(_, _)| (one.0, recording.find_clue(*one, operation, &lines));
+        let mut ranked: Vec<(&Observation, _)> = damage.iter().map(find_clue).collect();
+        ranked.sort_by_key(|(_, clue)| Reverse(clue.map(Clue::rank)));
+
+        self.add(0, "Damage to files, as of each restart:".to_owned(), None);
+        for &(report, clue) in ranked.iter().take(MAX_LINES) {
+            self.quote_observation(report);
+
+            let text = match clue {
+                Some(Clue::LostWrite(at)) => format!(
+                    "The host made one of these writes at {}, during operation 1.",
+                    format_time(at)
+                ),
+                Some(Clue::Logged(_, line)) => format!(
+                    "At {}, the host logged {}.",
+                    format_time(recording.find_time(line)),
+                    quote(&line.text)
+                ),
+                None => continue,
+            };
+            self.add(2, text, None);
+        }
+        self.count_omitted_lines(ranked.len());
     }
 
     /// TCP repeats a lost segment, so the sentence also says when data got through.
@@ -179,8 +289,8 @@ impl Explanation<'_> {
         Some(())
     }
 
-    /// Shows the first line of each form on each host from `since` on, or else the last ones.
-    /// Among too many lines, those of the `suspect` host are preferred.
+    /// Shows the lines that name a failure, and then the first ones from `since` on, or else the last
+    /// ones. Among too many lines, those of the `suspect` host are preferred.
     fn list_unusual_log_lines(
         &mut self,
         healthy: &HealthyLog,
@@ -189,28 +299,21 @@ impl Explanation<'_> {
         until: SimTime,
     ) {
         let recording = self.recording;
-        let mut forms = BTreeSet::new();
+        let mut lines = recording.list_unusual_lines(healthy, since..=until);
+        let is_other_host = |line: &&Observation| Some(recording.find_observer(line)) != suspect;
 
-        let is_unusual = |line: &&Observation| {
-            let is_due = matches!(line.meaning, ObservationMeaning::Log)
-                && (since..=until).contains(&recording.find_time(line));
-            let form = is_due.then(|| find_form(&line.text));
-
-            form.is_some_and(|form| {
-                !healthy.0.contains(&form) && forms.insert((recording.find_observer(line), form))
-            })
-        };
-        let mut lines: Vec<_> = recording.observations.iter().filter(is_unusual).collect();
-
+        let mut listed = take_alarms(&mut lines, is_other_host);
+        let room = MAX_LINES - listed.len();
         if self.listed_operations.is_empty() {
-            lines.drain(..lines.len().saturating_sub(MAX_LINES));
+            lines.drain(..lines.len().saturating_sub(room));
         }
 
-        let shown = lines.len().min(MAX_LINES);
-        lines.sort_by_key(|line| Some(recording.find_observer(line)) != suspect);
+        let shown = lines.len().min(room);
+        lines.sort_by_key(is_other_host);
         lines[..shown].sort_by_key(|line| recording.find_time(line));
 
-        self.list_observations("A run without faults logs no lines like these:", &lines);
+        listed.extend(lines);
+        self.list_observations("A run without faults logs no lines like these:", &listed);
     }
 
     /// Lines of a form that the host has logged before are routine.
@@ -225,37 +328,60 @@ impl Explanation<'_> {
                 && forms.insert(find_form(&line.text))
                 && (since..=until).contains(&recording.find_time(line))
         };
-        let lines: Vec<_> = recording.observations.iter().filter(is_new).collect();
+        let mut lines: Vec<_> = recording.observations.iter().filter(is_new).collect();
+        let mut listed = take_alarms(&mut lines, |_| false);
+        listed.extend(lines);
 
         let heading = format!(
             "After {}, the log of {} has these new kinds of line:",
             format_time(since),
             recording.label_lane(host)
         );
-        self.list_observations(&heading, &lines);
+        self.list_observations(&heading, &listed);
     }
 
     fn list_observations(&mut self, heading: &str, observations: &[&Observation]) {
-        let recording = self.recording;
         if !observations.is_empty() {
             self.add(0, heading.to_owned(), None);
         }
 
         for observation in observations.iter().take(MAX_LINES) {
-            let text = format!(
-                "{} at {}: {}",
-                recording.label_lane(recording.find_observer(observation)),
-                format_time(recording.find_time(observation)),
-                observation.text
-            );
-            self.add(1, text, Some(Subject::Step(observation.origin.released_in)));
+            self.quote_observation(observation);
         }
+        self.count_omitted_lines(observations.len());
+    }
 
-        if let Some(rest @ 1..) = observations.len().checked_sub(MAX_LINES) {
+    fn quote_observation(&mut self, observation: &Observation) {
+        let recording = self.recording;
+        let text = format!(
+            "{} at {}: {}",
+            recording.label_lane(recording.find_observer(observation)),
+            format_time(recording.find_time(observation)),
+            observation.text
+        );
+        self.add(1, text, Some(Subject::Step(observation.origin.released_in)));
+    }
+
+    fn count_omitted_lines(&mut self, all: usize) {
+        if let Some(rest @ 1..) = all.checked_sub(MAX_LINES) {
             let rest = pluralize(rest as u64, "more line is", "more lines are");
             self.add(1, format!("{rest} in the logs."), None);
         }
     }
+}
+
+/// Removes the most severe lines. Among equal ones, those that `is_minor` selects come last.
+fn take_alarms<'a>(
+    lines: &mut Vec<&'a Observation>,
+    is_minor: impl Fn(&&Observation) -> bool,
+) -> Vec<&'a Observation> {
+    let mut alarms = lines.clone();
+    alarms.retain(|line| Severity::of_line(&line.text) > Severity::Normal);
+    alarms.sort_by_cached_key(|line| (Reverse(Severity::of_line(&line.text)), is_minor(line)));
+    alarms.truncate(MAX_ALARMS);
+
+    lines.retain(|line| !alarms.iter().any(|alarm| std::ptr::eq(*alarm, *line)));
+    alarms
 }
 
 fn is_delivered_data(message: &Message) -> bool {

@@ -40,7 +40,7 @@ pub(crate) use key_owners::KeyOwners;
 pub(crate) use maelstrom::{
     AssertionAccount, ClientAccount, DeadServer, FailedAssertion, HeldOutput, MaelstromConfig,
     MaelstromWorkload, MessageCounts, NeighbourLayout, OmittedResponses, OperationClass,
-    RequestCounts, Requirement, ServerAccount,
+    RequestCounts, Requirement, ServerAccount, Silence,
 };
 pub use service::{Answer, ClientRequest, DirectService, Operation, Registers, Reply, Service};
 pub use transactions::{

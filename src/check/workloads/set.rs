@@ -249,7 +249,12 @@ impl<'h> Element<'h> {
         };
         let which = if read.is_final { "a final" } else { "the last" };
 
-        format!("the element {value} was {evidence}, but {which} read lacks it")
+        let other = match read.is_final && self.is_in_final_read {
+            true => ", while another has it",
+            false => "",
+        };
+
+        format!("the element {value} was {evidence}, but {which} read lacks it{other}")
     }
 }
 

@@ -17,6 +17,9 @@ use crate::base::{Draw, SimTime, pluralize};
 
 const SECTOR_BYTES: u64 = 512;
 
+/// The time of a write, and the offsets of its start and its end.
+type LostWrite = (SimTime, u64, u64);
+
 /// What a crash has lost of one file, or of one name.
 pub(crate) struct Loss {
     /// The number of calls that have lost at least a part of their effect.
@@ -27,6 +30,10 @@ pub(crate) struct Loss {
     pub(crate) is_visible: bool,
     /// Follows the word "loses".
     pub(crate) description: String,
+    /// The path of the file, or its last part.
+    pub(crate) path: String,
+    /// The times of the run at which the lost writes were made.
+    pub(crate) written_at: Vec<SimTime>,
 }
 
 impl FileSystem {
@@ -66,12 +73,15 @@ impl FileSystem {
             };
 
             let at = describe_time(at, start);
+            let name = step.names.last().map_or(&[][..], |((_, name), _)| name);
             let mut names = step.names.iter().map(|(name, _)| name);
             losses.push(Loss {
                 changes: 1,
                 torn: 0,
                 is_visible: names.any(|name| self.names.get(name) != self.stored_names.get(name)),
                 description: format!("{what} {at}, which lacked an `fsync` of {remedy}"),
+                path: String::from_utf8_lossy(name).into_owned(),
+                written_at: Vec::new(),
             });
         }
 
@@ -171,7 +181,11 @@ impl File {
         }
         self.stored.resize(size);
 
-        let cause = self.describe_missing_sync(&edits, &is_complete, start_of_run);
+        let lost = list_lost_writes(&edits, &is_complete);
+        let cause = self.describe_missing_sync(&lost, start_of_run);
+        let times = lost.iter().map(|(at, ..)| *at);
+        let of_run = times.filter(|at| *at >= start_of_run);
+
         let all = (edits.len() + std::mem::take(&mut self.failed).len()) as u64;
         let count = |writes: &[bool]| writes.iter().filter(|one| **one).count() as u64;
         let changes = all - count(&is_complete);
@@ -192,28 +206,17 @@ impl File {
             torn,
             is_visible: true,
             description: description + &cause,
+            path: self.path.clone(),
+            written_at: of_run
+                .map(|at| SimTime::ZERO + at.since(start_of_run))
+                .collect(),
         })
     }
 
-    /// Names the lost bytes, and the call that would have kept them. `is_kept` is about the first
-    /// `edits`.
-    fn describe_missing_sync(
-        &self,
-        edits: &VecDeque<Change<Edit>>,
-        is_kept: &[bool],
-        start_of_run: SimTime,
-    ) -> String {
+    /// Names the lost bytes, and the call that would have kept them.
+    fn describe_missing_sync(&self, lost: &[LostWrite], start_of_run: SimTime) -> String {
         if let Some((offset, _)) = self.failed.first() {
             return format!(": the sync of the bytes from {offset} on had failed");
-        }
-
-        let mut lost = Vec::new();
-        for (index, edit) in edits.iter().enumerate() {
-            if let Edit::Write { offset, bytes } = &edit.what
-                && is_kept.get(index) != Some(&true)
-            {
-                lost.push((edit.at, *offset, offset + bytes.len() as u64));
-            }
         }
 
         let last_sync = match self.synced_at {
@@ -232,6 +235,20 @@ impl File {
             _ => format!(": a change of its size lacked an `fsync` of the file{last_sync}"),
         }
     }
+}
+
+/// `is_kept` is about the first `edits`.
+fn list_lost_writes(edits: &VecDeque<Change<Edit>>, is_kept: &[bool]) -> Vec<LostWrite> {
+    let mut lost = Vec::new();
+
+    for (index, edit) in edits.iter().enumerate() {
+        if let Edit::Write { offset, bytes } = &edit.what
+            && is_kept.get(index) != Some(&true)
+        {
+            lost.push((edit.at, *offset, offset + bytes.len() as u64));
+        }
+    }
+    lost
 }
 
 fn describe_time(at: SimTime, start_of_run: SimTime) -> String {

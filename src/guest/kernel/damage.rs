@@ -12,6 +12,7 @@ use super::disk::Disk;
 use super::folder::OwnFolder;
 use super::real_files::{identify, set_mode, write_content};
 use crate::base::Draw;
+use crate::guest::FileDamage;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DamageKind {
@@ -21,13 +22,13 @@ pub(crate) enum DamageKind {
 }
 
 impl Disk {
-    /// Returns a description, or `None` if no file can have this damage. No program may run.
+    /// Returns `None` if no file can have this damage. No program may run.
     pub(in crate::guest) fn damage(
         &mut self,
         kind: DamageKind,
         folder: &OwnFolder,
         draws: &mut impl Draw,
-    ) -> io::Result<Option<String>> {
+    ) -> io::Result<Option<FileDamage>> {
         let paths = self.list_paths(folder.path());
         let mut pages = Vec::new();
         for (path, id) in &paths {
@@ -83,7 +84,11 @@ impl Disk {
         };
 
         overwrite(path, &self.files.files[&id].stored)?;
-        Ok(Some(description))
+        Ok(Some(FileDamage {
+            text: description,
+            path: name,
+            lost_writes: Vec::new(),
+        }))
     }
 }
 

@@ -65,6 +65,7 @@ pub(crate) use image::DiskImage;
 use processes::Processes;
 pub(super) use real_files::copy_with_holes;
 pub(super) use sdk_output::SdkOutput;
+pub(crate) use sdk_output::UnreadOutput;
 pub(crate) use segment::{Segment, find_host, find_ip_address};
 pub(crate) use services::DeadPort;
 use shared_memory::{Origin, SharedMemory};
@@ -74,7 +75,7 @@ pub(crate) use syncs::SyncOutcome;
 #[cfg(unix)]
 use super::native::inspect_other_program;
 use super::wire::image::Image;
-use super::wire::{self, Errno, Reply, Request, Slot, SocketId, SocketState};
+use super::wire::{self, Errno, FileRequest, Reply, Request, Slot, SocketId, SocketState};
 use crate::base::SimTime;
 
 /// The position of a program among those of its host.
@@ -252,6 +253,15 @@ impl Kernel {
         std::mem::take(&mut self.serving)
     }
 
+    /// Call this function while the processes of `program` still have their memory. They would
+    /// have waited until `wake` on the steady clock.
+    pub(super) fn collect_unread_output(&mut self, program: ProgramIndex, wake: SimTime) {
+        if let Some(devices) = &mut self.devices {
+            let real_ids = self.processes.list_real_ids(program);
+            (devices.sdk_output).collect_unread(program, &real_ids, &self.folder, wake);
+        }
+    }
+
     /// Releases the sockets and the mappings of all processes of `program`.
     pub(super) fn end_program(&mut self, program: ProgramIndex) {
         // Another program can wait for its Unix sockets or its locks.
@@ -272,7 +282,6 @@ impl Kernel {
 
         if let Some(devices) = &mut self.devices {
             devices.disk.end_processes(|(own, _)| own == program);
-            devices.sdk_output.end_program(program);
         }
     }
 
@@ -394,13 +403,26 @@ impl Kernel {
         let mut new_socket = None;
         match request {
             Request::File { request } => {
-                devices.sdk_output.follow(caller, &request, &self.folder);
+                let output = &mut devices.sdk_output;
+                let new_output = output.follow(caller, &request, &self.folder, self.steady);
+                let is_new = matches!(
+                    request,
+                    FileRequest::Link {
+                        is_new_file: true,
+                        ..
+                    }
+                );
+
                 if devices.disk.depends_on_removed_files(&request) {
                     let processes = self.processes.list_all_real_ids();
                     let open = real_files::list_open_files(processes, self.folder.path());
                     devices.disk.keep_removed_files(&open, &self.folder);
                 }
                 reply = devices.disk.execute(caller, request, &mut self.folder)?;
+
+                if let Some(entry) = new_output {
+                    output.adopt(caller, &entry, &self.folder, is_new);
+                }
             }
             Request::Socket { socket, request } => {
                 let accepts = matches!(request, wire::SocketRequest::Accept { .. });
@@ -452,6 +474,7 @@ impl Kernel {
             }
             Request::EndProcess { process, .. } => {
                 devices.disk.end_processes(|one| one == (program, process));
+                devices.sdk_output.end_process((program, process));
                 let ports = devices.sockets.list_listening_ports();
 
                 self.keep_sockets((program, process), &[]);

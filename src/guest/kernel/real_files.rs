@@ -121,6 +121,39 @@ pub(super) fn list_open_files(
     open
 }
 
+/// Shows the private writable memory of a waiting process in overlapping parts (`man 5 proc_pid_mem`).
+pub(super) fn visit_memory(process: u32, mut visit: impl FnMut(&[u8])) -> Option<()> {
+    const PART_BYTES: usize = 1 << 20;
+    const OVERLAP_BYTES: usize = 64 << 10;
+    /// A runtime can reserve far more than it uses.
+    const MAX_BYTES_OF_MAPPING: u64 = 256 << 20;
+
+    let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
+    let mut memory = File::open(format!("/proc/{process}/mem")).ok()?;
+    let zeros = vec![0; PART_BYTES + OVERLAP_BYTES];
+    let mut buffer = zeros.clone();
+
+    for line in String::from_utf8_lossy(&maps).lines() {
+        let Some((range, _)) = line.split_once(" rw-p ") else {
+            continue;
+        };
+        let (start, end) = range.split_once('-')?;
+        let [start, end] = [start, end].map(|bound| u64::from_str_radix(bound, 16).ok());
+        let (start, end) = start.zip(end)?;
+
+        for offset in (start..end.min(start + MAX_BYTES_OF_MAPPING)).step_by(PART_BYTES) {
+            let size = zeros.len().min((end - offset) as usize);
+            let part = &mut buffer[..size];
+            memory.seek(SeekFrom::Start(offset)).ok()?;
+
+            if memory.read_exact(part).is_ok() && *part != zeros[..size] {
+                visit(part);
+            }
+        }
+    }
+    Some(())
+}
+
 #[cfg(target_os = "linux")]
 mod system {
     use std::ffi::OsStr;

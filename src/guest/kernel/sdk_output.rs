@@ -1,76 +1,220 @@
 //! The file to which the SDKs of Antithesis write their assertions, one object of JSON in each line.
 //!
 //! Most SDKs empty the file when their process starts, so the kernel keeps the bytes of each write.
-//! The file is outside the disk, and no fault affects it.
+//! The file is outside the disk, and no fault affects it. Each file that gets its name counts.
+//!
+//! A killed process flushes nothing. So the library presents the file as a terminal, to which the
+//! C library and interpreters write each line at once. A buffer of the program itself is found in
+//! its memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 
-use super::file_system::FileId;
+use super::file_system::{FileId, REGULAR};
 use super::folder::OwnFolder;
+use super::real_files::{list_open_files, visit_memory};
 use super::{Caller, ProgramIndex};
-use crate::guest::wire::{FileRequest, MEMORY_DEVICE, OWN_FOLDER};
+use crate::base::{SimDuration, SimTime};
+use crate::guest::LooseObject;
+use crate::guest::wire::{Entry, FileRequest, MEMORY_DEVICE, OWN_FOLDER, SDK_FILE, SDK_FOLDER};
 
-const FOLDER: &str = "sdk";
-const FILE: &str = "sdk.jsonl";
 /// Bounds the memory. The details of an assertion can be long.
 const MAX_LINE_BYTES: usize = 16 << 20;
+/// A thread can stall between two writes of one line, and a fault can end it then.
+const MAX_PAUSE_IN_LINE: SimDuration = SimDuration::from_ms(100);
+const QUOTED_KEY: &[u8] = b"\"antithesis_assert\"";
 
 pub(in crate::guest) struct SdkOutput {
-    file: FileId,
-    /// The bytes of each process after its last line break.
-    open_lines: BTreeMap<Caller, Vec<u8>>,
+    folder: FileId,
+    files: BTreeSet<FileId>,
+    /// The processes that have opened the file, and have not ended a line since then.
+    writers: BTreeMap<Caller, OpenLine>,
     pub(in crate::guest) lines: Vec<(ProgramIndex, String)>,
+    pub(in crate::guest) unread: BTreeSet<UnreadOutput>,
+}
+
+#[derive(Default)]
+struct OpenLine {
+    bytes: Vec<u8>,
+    /// On the steady clock.
+    last_write: SimTime,
+}
+
+/// Output that has never become a line.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum UnreadOutput {
+    /// An assertion in the memory of a process that had the file open.
+    InMemory(String),
+    Unfinished(String),
+    /// The file has become a link or a mapping, so its writes are unknown.
+    Bypassed,
 }
 
 impl SdkOutput {
     pub(in crate::guest) fn create(own: &mut OwnFolder) -> io::Result<Self> {
-        let folder = own.path().join(FOLDER);
+        let folder = own.path().join(SDK_FOLDER);
         fs::create_dir(&folder)?;
-        own.adopt(&folder, MEMORY_DEVICE)?;
 
-        let file = folder.join(FILE);
+        let file = folder.join(SDK_FILE);
         fs::write(&file, "")?;
 
         Ok(SdkOutput {
-            file: own.adopt(&file, MEMORY_DEVICE)?,
-            open_lines: BTreeMap::new(),
+            folder: own.adopt(&folder, MEMORY_DEVICE)?,
+            files: [own.adopt(&file, MEMORY_DEVICE)?].into(),
+            writers: BTreeMap::new(),
             lines: Vec::new(),
+            unread: BTreeSet::new(),
         })
     }
 
     /// The SDKs read the first variable, and scripts the second.
     pub(in crate::guest) fn list_variables() -> [(&'static str, String); 2] {
-        let folder = format!("{OWN_FOLDER}/{FOLDER}");
+        let folder = format!("{OWN_FOLDER}/{SDK_FOLDER}");
         [
-            ("ANTITHESIS_SDK_LOCAL_OUTPUT", format!("{folder}/{FILE}")),
+            (
+                "ANTITHESIS_SDK_LOCAL_OUTPUT",
+                format!("{folder}/{SDK_FILE}"),
+            ),
             ("ANTITHESIS_OUTPUT_DIR", folder),
         ]
     }
 
-    pub(super) fn follow(&mut self, caller: Caller, request: &FileRequest, own: &OwnFolder) {
-        let FileRequest::Write { file, bytes, .. } = request else {
+    /// Returns the file that gets the name of the output. Pass it to `adopt` after the request.
+    pub(super) fn follow(
+        &mut self,
+        caller: Caller,
+        request: &FileRequest,
+        own: &OwnFolder,
+        now: SimTime,
+    ) -> Option<Entry> {
+        let is_output = |file| own.find(file).is_some_and(|id| self.files.contains(&id));
+
+        match request {
+            FileRequest::Write { file, bytes, .. } if is_output(*file) => {
+                self.accept_bytes(caller, bytes, now);
+            }
+            FileRequest::CheckWritable { file, .. } if is_output(*file) => {
+                self.writers.entry(caller).or_default();
+            }
+            FileRequest::KeepMappings { files } if files.iter().copied().any(is_output) => {
+                self.unread.insert(UnreadOutput::Bypassed);
+            }
+            FileRequest::Link { entries, .. } => {
+                let has_name = |entry: &&Entry| {
+                    entry.name == SDK_FILE.as_bytes() && own.find(entry.folder) == Some(self.folder)
+                };
+                let mut existing = entries.iter().filter(|entry| entry.mode != 0);
+                return existing.find(has_name).cloned();
+            }
+            _ => {}
+        }
+        None
+    }
+
+    pub(super) fn adopt(&mut self, caller: Caller, entry: &Entry, own: &OwnFolder, is_new: bool) {
+        let Some(id) = own.find(entry.file).filter(|_| entry.mode >> 12 == REGULAR) else {
+            self.unread.insert(UnreadOutput::Bypassed);
             return;
         };
-        if own.find(*file) != Some(self.file) {
-            return;
-        }
+        self.writers.entry(caller).or_default();
 
-        let line = self.open_lines.entry(caller).or_default();
-        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
-            line.extend_from_slice(piece);
-
-            if piece.ends_with(b"\n") || line.len() > MAX_LINE_BYTES {
-                let text = String::from_utf8_lossy(line).trim_end().to_owned();
-                self.lines.push((caller.0, text));
-                line.clear();
+        // The file was written under another name.
+        if self.files.insert(id) && !is_new {
+            let bytes = fs::read(own.path().join(SDK_FOLDER).join(SDK_FILE)).unwrap_or_default();
+            for line in bytes.split(|byte| *byte == b'\n') {
+                add_line(&mut self.lines, caller, line);
             }
         }
     }
 
-    /// A fault can end a process in the middle of a line.
-    pub(super) fn end_program(&mut self, program: ProgramIndex) {
-        self.open_lines.retain(|(own, _), _| *own != program);
+    /// A daemon keeps the file that its parent has opened, so the entry stays.
+    pub(super) fn end_process(&mut self, process: Caller) {
+        if let Some(line) = self.writers.get_mut(&process) {
+            add_line(&mut self.lines, process, &std::mem::take(&mut line.bytes));
+        }
+    }
+
+    /// Call this function before the processes of `program`, with the `real_ids`, are killed.
+    pub(super) fn collect_unread(
+        &mut self,
+        program: ProgramIndex,
+        real_ids: &[u32],
+        own: &OwnFolder,
+        wake: SimTime,
+    ) {
+        let writers = self.writers.extract_if(.., |(own, _), _| *own == program);
+        let lines = Vec::from_iter(writers.map(|(_, line)| line));
+        if lines.is_empty() {
+            return;
+        }
+
+        for line in lines {
+            let text = String::from_utf8_lossy(line.bytes.trim_ascii());
+            if !text.is_empty() && wake > line.last_write + MAX_PAUSE_IN_LINE {
+                self.unread
+                    .insert(UnreadOutput::Unfinished(text.into_owned()));
+            }
+        }
+
+        for &process in real_ids {
+            let open = list_open_files([process].into_iter(), own.path());
+            let mut open = open.into_iter().filter_map(|file| own.find(file));
+
+            if open.any(|id| self.files.contains(&id)) {
+                visit_memory(process, |bytes| self.collect_assertions(bytes));
+            }
+        }
+    }
+
+    fn accept_bytes(&mut self, caller: Caller, bytes: &[u8], now: SimTime) {
+        let mut line = self.writers.remove(&caller).unwrap_or_default().bytes;
+
+        for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
+            line.extend_from_slice(piece);
+
+            if piece.ends_with(b"\n") || line.len() > MAX_LINE_BYTES {
+                add_line(&mut self.lines, caller, &std::mem::take(&mut line));
+            }
+        }
+
+        // The line break may never come.
+        while bytes.contains(&b'}')
+            && let Some(rest) = LooseObject::split(&line).map(|object| object.rest.len())
+        {
+            let end = line.len() - rest;
+            add_line(&mut self.lines, caller, line.drain(..end).as_slice());
+        }
+
+        if !line.is_empty() {
+            let open = OpenLine {
+                bytes: line,
+                last_write: now,
+            };
+            self.writers.insert(caller, open);
+        }
+    }
+
+    fn collect_assertions(&mut self, memory: &[u8]) {
+        for (start, byte) in memory.iter().enumerate() {
+            if *byte == b'{'
+                && memory[start + 1..]
+                    .trim_ascii_start()
+                    .starts_with(QUOTED_KEY)
+                && let Some(object) = LooseObject::split(&memory[start..])
+            {
+                let text =
+                    String::from_utf8_lossy(&memory[start..memory.len() - object.rest.len()]);
+                self.unread
+                    .insert(UnreadOutput::InMemory(text.into_owned()));
+            }
+        }
+    }
+}
+
+fn add_line(lines: &mut Vec<(ProgramIndex, String)>, (program, _): Caller, bytes: &[u8]) {
+    let text = String::from_utf8_lossy(bytes.trim_ascii());
+    if !text.is_empty() {
+        lines.push((program, text.into_owned()));
     }
 }

@@ -52,6 +52,10 @@ pub(crate) const SYSTEM_FOLDER: &str = "system";
 /// The folder within that one that has a file for each segment of shared memory.
 pub(crate) const SEGMENT_FOLDER: &str = "segments";
 
+/// The folder within [`OWN_FOLDER`], and its file, to which programs write their assertions.
+pub(crate) const SDK_FOLDER: &str = "sdk";
+pub(crate) const SDK_FILE: &str = "sdk.jsonl";
+
 /// The device of the host's disk. A server that finds its data on the device of `/dev/shm` takes the
 /// disk for memory.
 pub(crate) const OWN_DEVICE: u64 = 1;

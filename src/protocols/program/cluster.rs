@@ -14,7 +14,7 @@ use super::stdout::StdoutWatch;
 use crate::base::keys::{Moment, quote_input};
 use crate::base::{ClientId, Draw, NodeId};
 use crate::process::DEFAULT_MESSAGE_KIND;
-use crate::workload::{HeldOutput, MaelstromConfig, MessageCounts};
+use crate::workload::{HeldOutput, MaelstromConfig, MessageCounts, Silence};
 
 /// Names stay in memory until atropos ends, so a run has only this many.
 const MAX_NAMES: usize = 256;
@@ -84,6 +84,21 @@ impl Cluster {
 
         let (held, program) = found.min()?;
         Some((held, program.to_string()))
+    }
+
+    /// Returns the name of the program that has first stopped answering, unless a buffer is the reason.
+    pub(in crate::protocols) fn find_silence(&self) -> Option<(Silence, String)> {
+        if self.find_held_output().is_some() {
+            return None;
+        }
+
+        let stdouts = &self.state.borrow().stdouts;
+        let found = stdouts
+            .iter()
+            .filter_map(|(program, stdout)| Some((stdout.find_silence()?, program)));
+
+        let (silence, program) = found.min()?;
+        Some((silence, program.to_string()))
     }
 
     /// The client that sends `init` and `topology`. The engine does not know it.

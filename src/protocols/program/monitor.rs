@@ -1,6 +1,7 @@
 //! Keeps the stderr of each node, and reports a program that fails or shares its term.
 
 use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
@@ -9,8 +10,8 @@ use super::client::ClientPool;
 use super::stderr_tail::StderrTail;
 use crate::base::keys::CheckSpec;
 use crate::base::long_text::{escape_terminal_controls, shorten_message};
-use crate::base::{NodeId, SimTime, intern};
-use crate::guest::{GuestFailure, NodeLog};
+use crate::base::{NodeId, SimTime};
+use crate::guest::{FileDamage, GuestFailure, NodeLog};
 use crate::monitor::{
     ASSERTIONS, Evidence, Monitor, ObservationMeaning, ObservationSummary, Observations,
     PROGRAM_CHECK, Violations,
@@ -33,9 +34,11 @@ pub(in crate::protocols) enum Observation {
     /// A line in the log of a host that tells what atropos or an operator's command does.
     Remark(String),
     /// The line `observe` of the lock-step protocol.
+    State(String),
+    /// What the simulator reports about a node, such as a stall or a step of a connection.
     Reported(String),
     /// What a fault has done to the files of a host. The log has it too.
-    Damage(String),
+    Damage(FileDamage),
     /// A line for the log about an assertion, which [`ProgramRecords`] already has.
     Assertion(String),
     Leads(Option<u64>),
@@ -65,8 +68,9 @@ impl fmt::Debug for Observation {
         match self {
             Observation::Stderr(text)
             | Observation::Remark(text)
+            | Observation::State(text)
             | Observation::Reported(text)
-            | Observation::Damage(text)
+            | Observation::Damage(FileDamage { text, .. })
             | Observation::Assertion(text) => f.write_str(&escape_terminal_controls(text)),
             Observation::Leads(Some(term)) => write!(f, "leads in term {term}"),
             Observation::Leads(None) => f.write_str("no longer leads"),
@@ -136,7 +140,7 @@ impl ProgramRecords {
 
     /// True if the run cannot go on.
     pub(in crate::protocols) fn is_cut(&self) -> bool {
-        self.refusal.is_some() || self.reached_limit.is_some() || self.assertions.failure.is_some()
+        self.refusal.is_some() || self.reached_limit.is_some()
     }
 }
 
@@ -146,7 +150,7 @@ pub(in crate::protocols) struct ProgramMonitor {
     /// A log has a limited size, so its end is kept separately.
     tails: Vec<StderrTail>,
     /// For each node, the time at which faults have last damaged its files, and how.
-    damages: Vec<(SimTime, Vec<String>)>,
+    damages: Vec<(SimTime, Vec<FileDamage>)>,
     leaders: BTreeMap<u64, NodeId>,
     earlier: Observations<Observation>,
     violations: Violations,
@@ -174,6 +178,11 @@ impl ProgramMonitor {
         self.tails[node.index()].push(at, text);
     }
 
+    fn keep_remark(&mut self, at: SimTime, node: NodeId, text: &str) {
+        self.records.borrow_mut().logs[node.index()].push(at, text);
+        self.tails[node.index()].push_remark(at, text);
+    }
+
     fn check_leader(&mut self, node: NodeId, term: u64) -> Result<(), Evidence> {
         let first = *self.leaders.entry(term).or_insert(node);
         if first == node {
@@ -191,14 +200,17 @@ impl ProgramMonitor {
     fn describe_failure(&self, node: NodeId, failure: &Failure) -> String {
         const MAX_DAMAGES: usize = 8;
 
-        let mut text = format!("{node} {failure}");
+        let tail = &self.tails[node.index()];
         let (at, damages) = &self.damages[node.index()];
+        let mut damages = Vec::from_iter(damages);
+        damages.sort_by_cached_key(|damage| Reverse(tail.find_mention(damage)));
 
+        let mut text = String::new();
         if !damages.is_empty() {
             text += &format!("\nthe damage to its files, as of its start at {at}:");
         }
         for damage in damages.iter().take(MAX_DAMAGES) {
-            text += &format!("\n| {damage}");
+            text += &format!("\n| {}", damage.text);
         }
         if damages.len() > MAX_DAMAGES {
             text += &format!(
@@ -207,44 +219,44 @@ impl ProgramMonitor {
             );
         }
 
-        self.tails[node.index()].quote_after(&text)
+        tail.quote_around(&format!("{node} {failure}"), &text)
     }
 
     /// The kind of a violation is the message of its assertion, so `shrink` keeps that one.
     fn check_assertions(&mut self) {
         let assertions = &self.records.borrow().assertions;
-        if assertions.has_assertions || assertions.unreadable.is_some() {
+        if assertions.has_assertions {
             self.violations.add_check(ASSERTIONS);
         }
 
-        if let Some(failure) = &assertions.failure {
-            let evidence = Evidence::new(intern(&failure.message), &*failure.text);
+        if let Some(failure) = assertions.failures.first() {
+            let evidence = Evidence::new(failure.message, failure.describe());
             let evidence = evidence.with_nodes(failure.host.as_node());
             (self.violations).record(failure.at, ASSERTIONS, Err(evidence));
         }
     }
 
-    fn keep_damage(&mut self, at: SimTime, node: NodeId, text: &str) {
-        self.records.borrow_mut().logs[node.index()].push(at, &format!("atropos: {text}"));
+    fn keep_damage(&mut self, at: SimTime, node: NodeId, damage: &FileDamage) {
+        let line = format!("atropos: {}", damage.text);
+        self.records.borrow_mut().logs[node.index()].push(at, &line);
 
         let (time, damages) = &mut self.damages[node.index()];
         if std::mem::replace(time, at) != at {
             damages.clear();
         }
-        damages.push(text.to_owned());
+        damages.push(damage.clone());
     }
 }
 
 impl Monitor<Observation> for ProgramMonitor {
     fn observe(&mut self, at: SimTime, node: NodeId, event: &Observation) {
         match event {
-            Observation::Stderr(text) | Observation::Remark(text) => self.keep_line(at, node, text),
-            Observation::Damage(text) => self.keep_damage(at, node, text),
-            Observation::Assertion(text) => {
-                self.keep_line(at, node, text);
-                self.check_assertions();
+            Observation::Stderr(text) => self.keep_line(at, node, text),
+            Observation::Remark(text) | Observation::Assertion(text) => {
+                self.keep_remark(at, node, text)
             }
-            Observation::Reported(_) | Observation::Leads(None) => {}
+            Observation::Damage(damage) => self.keep_damage(at, node, damage),
+            Observation::State(_) | Observation::Reported(_) | Observation::Leads(None) => {}
             Observation::Leads(Some(term)) => {
                 self.earlier.record(node, event);
                 self.violations.add_check(SINGLE_LEADER);
@@ -275,7 +287,7 @@ impl Monitor<Observation> for ProgramMonitor {
         }
     }
 
-    /// Clients have no observations.
+    /// A failed assertion must not end the run, because it would hide all later failures.
     fn on_end(&mut self, _: SimTime) {
         self.check_assertions();
     }
@@ -297,7 +309,10 @@ impl Monitor<Observation> for ProgramMonitor {
         let mut summary = ObservationSummary::new(event);
         summary.meaning = match event {
             Observation::Stderr(_) => ObservationMeaning::Log,
-            Observation::Remark(_) => ObservationMeaning::Remark,
+            Observation::Remark(_) | Observation::Reported(_) | Observation::Assertion(_) => {
+                ObservationMeaning::Remark
+            }
+            Observation::Damage(damage) => ObservationMeaning::Damage(Box::new(damage.clone())),
             _ => ObservationMeaning::Other,
         };
         summary

@@ -52,7 +52,7 @@ pub(in crate::protocols) struct ProgramNode {
     unread: Vec<Envelope>,
     /// The key `join_input`, or 0 if the runner takes one message a turn.
     join_input: SimDuration,
-    /// Since the last request of the setup.
+    /// A line that has arrived shows that the program flushes.
     has_printed: bool,
 
     /// The latest reading of the node's clock.
@@ -63,8 +63,7 @@ pub(in crate::protocols) struct ProgramNode {
     deadline: SimTime,
 
     has_steady_clock: bool,
-    /// A native program can wait for a time on the wall clock.
-    follows_steps: bool,
+    is_native: bool,
     is_first_start: bool,
 
     /// The request of the setup that the program has not answered.
@@ -136,7 +135,7 @@ impl Process for ProgramNode {
             monotonic: now,
             deadline: now,
             has_steady_clock: steady_clock || config.program.is_native(),
-            follows_steps: config.program.is_native(),
+            is_native: config.program.is_native(),
             is_first_start: boot.kind == BootKind::First,
             setup: Some(SetupStep::Init),
             setup_deadline: now,
@@ -173,7 +172,8 @@ impl Process for ProgramNode {
         if self.setup.is_some() {
             self.early_requests.push(request);
         } else {
-            self.watch_stdout().on_request();
+            self.watch_stdout()
+                .on_request(ctx.inspect_machine().simulated_time);
             self.receive(request, ctx);
         }
     }
@@ -183,8 +183,9 @@ impl Process for ProgramNode {
             (Timer::Wake, _) if self.has_steady_clock => {
                 self.read_clock(ctx);
 
-                // Otherwise a step of the clock has fired the timer.
-                if self.monotonic >= self.deadline || self.follows_steps {
+                // Otherwise a step of the clock has fired the timer. A native program can wait for a
+                // time on the wall clock.
+                if self.monotonic >= self.deadline || self.is_native {
                     self.take_turn(Input::Timer, ctx);
                 } else {
                     self.sleep_until(Some(self.deadline.as_ns()), ctx);
@@ -214,7 +215,8 @@ impl Process for ProgramNode {
             (Timer::SetupTimeout, None) => {}
             (Timer::EarlyRequests, _) => {
                 for request in std::mem::take(&mut self.early_requests) {
-                    self.watch_stdout().on_request();
+                    self.watch_stdout()
+                        .on_request(ctx.inspect_machine().simulated_time);
                     self.deliver(&[request], ctx);
                 }
             }
@@ -251,6 +253,7 @@ impl Process for ProgramNode {
 impl Drop for ProgramNode {
     fn drop(&mut self) {
         self.cluster.end_setup(self.id);
+        self.watch_stdout().forget_requests();
     }
 }
 
@@ -408,9 +411,11 @@ impl ProgramNode {
                 ctx.report_moment(&WROTE, None);
             }
             Output::Leads(term) => self.change_term(term, ctx),
+            // A native program cannot speak the lock-step protocol, so this is a stall.
+            Output::Observe(text) if self.is_native => ctx.observe(Observation::Reported(text)),
             Output::Observe(text) => {
                 self.last_report = Some(text.clone());
-                ctx.observe(Observation::Reported(text));
+                ctx.observe(Observation::State(text));
             }
             Output::Call(call) => ctx.observe(Observation::Reported(format!("thread {call}"))),
             Output::Detaches => {}
@@ -453,6 +458,8 @@ impl ProgramNode {
                 return self.accept_setup_response(&message);
             }
             Endpoint::Client(client) => {
+                self.watch_stdout().on_answer();
+
                 // No request has the id 0.
                 let id = message.parse_body().get("in_reply_to").unwrap_or(0);
                 ctx.reply(client, RequestId(id), message);
@@ -478,7 +485,6 @@ impl ProgramNode {
     fn send_setup_request(&mut self, step: SetupStep, ctx: &mut Context<Self>) {
         let request = self.cluster.create_setup_request(step, ctx.id());
         self.cluster.count_message(&request);
-        self.has_printed = false;
 
         self.start_setup_timer(ctx);
         self.deliver(&[request], ctx);

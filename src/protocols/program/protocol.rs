@@ -10,11 +10,13 @@ use super::node::{ELECTED, NodeConfig, ProgramNode, WROTE};
 use crate::base::keys::{Key, KeyProblem, Section, Settings};
 use crate::base::{Seed, SimDuration};
 use crate::check::transactions::IsolationLevel;
-use crate::check::{ConsistencyPromise, HistoryModel};
+use crate::check::{ConsistencyPromise, HistoryModel, Verdict};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::guest::{Program, RunnerKind};
-use crate::run::{self, Outcome, ProgramReport, Protocol, Simulation, Watcher};
+use crate::run::{
+    self, CheckResult, LIVENESS, Outcome, ProgramReport, Protocol, Simulation, Watcher,
+};
 use crate::scenario::{Effects, LINEARIZABLE, Scenario, ValidationContext};
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
@@ -195,12 +197,58 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_monitor(monitor);
 
     let create_report = move || {
-        let account = std::mem::take(&mut pool.borrow_mut().account);
+        let mut account = std::mem::take(&mut pool.borrow_mut().account);
+        account.silence = cluster.find_silence();
+
         let ProgramRecords { logs, refusal, .. } = records.take();
         let report = ProgramReport::new(account, cluster.message_counts(), logs, refusal);
         report.with_held_output(cluster.find_held_output())
     };
-    simulation
+    let mut outcome = simulation
         .with_program_report(create_report)
-        .run(scenario, seed, watcher)
+        .run(scenario, seed, watcher);
+
+    explain_silence(Some(config.workload), &mut outcome);
+    outcome
+}
+
+/// The silence of a node comes first in a check that lacks its answers. Without the `workload` of
+/// such nodes, the program is a client, which may only wait for its servers.
+pub(in crate::protocols) fn explain_silence(
+    workload: Option<MaelstromWorkload>,
+    outcome: &mut Outcome,
+) -> Option<()> {
+    let report = outcome
+        .program
+        .as_ref()
+        .filter(|report| report.refusal.is_none())?;
+    let (silence, program) = report.clients.silence.as_ref()?;
+    let [history, requests, availability] =
+        [0, 1, 2].map(|index| ProgramReport::CHECKS[index].name);
+
+    let lacks_answers = |check: &CheckResult| match check.verdict {
+        Verdict::Invalid if check.name == history => workload == Some(MaelstromWorkload::Echo),
+        _ => {
+            workload.is_some() && [history, requests, availability, LIVENESS].contains(&check.name)
+        }
+    };
+
+    let checks = &mut outcome.checks;
+    let find = |verdict| {
+        checks
+            .iter()
+            .position(|one| one.verdict == verdict && lacks_answers(one))
+    };
+    let caused = find(Verdict::Invalid).or_else(|| find(Verdict::Unknown));
+    let remark = checks
+        .iter()
+        .position(|check| check.name == requests && !silence.has_answered);
+
+    let detail = &mut checks[caused.or(remark)?].detail;
+    *detail = Some(match detail {
+        Some(text) if caused.is_some() => format!("{program} {silence}; {text}"),
+        Some(text) => format!("{text}; {program} {silence}"),
+        None => format!("{program} {silence}"),
+    });
+    Some(())
 }

@@ -2,16 +2,21 @@
 //!
 //! Python prints the text of an exception after its stack, and most other languages print it first.
 //! So a quotation has the end of stderr, and the beginning of the last turn that has printed.
+//! A handler can print a long report after the cause, so the lines that name a failure come first.
 
 use std::collections::VecDeque;
 
-use crate::base::SimTime;
 use crate::base::long_text::escape_terminal_controls;
+use crate::base::{SimDuration, SimTime};
+use crate::guest::{FileDamage, Mention, Severity};
 
 const FIRST_LINES: usize = 6;
 const LAST_LINES: usize = 8;
 const MAX_FRAMES: usize = 3;
 const MAX_CHARACTERS: usize = 200;
+const MAX_ALARMS: usize = 4;
+/// A program that has gone on for longer has survived the failure that it named.
+const MAX_AGE_OF_ALARM: SimDuration = SimDuration::from_secs(2);
 
 #[derive(Clone, Default)]
 pub(in crate::protocols) struct StderrTail {
@@ -22,10 +27,53 @@ pub(in crate::protocols) struct StderrTail {
     count: usize,
     last: VecDeque<String>,
     frames_in_a_row: usize,
+    alarms: Alarms,
+}
+
+/// The first lines of the highest severity in the latest series of errors.
+#[derive(Clone, Default)]
+struct Alarms {
+    lines: Vec<String>,
+    severity: Severity,
+    /// The time of the last line of this severity.
+    time: SimTime,
+    /// Rust and Redis print the text of a fatal error in the line after its heading.
+    awaits_text: bool,
+}
+
+impl Alarms {
+    fn push(&mut self, at: SimTime, line: &str) {
+        let severity = Severity::of_line(line);
+        let is_new = severity > Severity::Normal && at > self.time + MAX_AGE_OF_ALARM;
+        if is_new || severity > self.severity {
+            *self = Alarms {
+                severity,
+                ..Alarms::default()
+            };
+        }
+
+        let is_alarm = severity == self.severity && severity > Severity::Normal;
+        let is_text = self.awaits_text && at == self.time && !line.trim().is_empty();
+        let is_known = self.lines.iter().any(|known| known == line);
+        if (is_alarm || is_text) && !is_known && self.lines.len() < MAX_ALARMS {
+            self.lines.push(line.to_owned());
+        }
+
+        self.awaits_text = severity == Severity::Fatal;
+        if is_alarm {
+            self.time = at;
+        }
+    }
 }
 
 impl StderrTail {
     pub(in crate::protocols) fn push(&mut self, at: SimTime, line: &str) {
+        self.alarms.push(at, shorten_line(line));
+        self.push_remark(at, line);
+    }
+
+    /// Adds a line of atropos itself, which names no failure of the program.
+    pub(in crate::protocols) fn push_remark(&mut self, at: SimTime, line: &str) {
         self.frames_in_a_row = if is_stack_frame(line) {
             self.frames_in_a_row + 1
         } else {
@@ -41,7 +89,7 @@ impl StderrTail {
             self.count = 0;
         }
 
-        let line: String = line.chars().take(MAX_CHARACTERS).collect();
+        let line = shorten_line(line).to_owned();
         self.count += 1;
         if self.first.len() < FIRST_LINES {
             self.first.push(line.clone());
@@ -54,9 +102,27 @@ impl StderrTail {
     }
 
     pub(in crate::protocols) fn quote_after(&self, failure: &str) -> String {
+        self.quote_around(failure, "")
+    }
+
+    /// Puts `damage` between the lines that name a failure and the last lines.
+    pub(super) fn quote_around(&self, failure: &str, damage: &str) -> String {
+        let alarms = self.list_alarms();
         let last_lines = self.list_lines();
 
+        let is_omitted = alarms.iter().any(|line| !last_lines.contains(line));
+        let is_late =
+            self.alarms.severity == Severity::Fatal && alarms.first() != last_lines.first();
+
         let mut message = failure.to_owned();
+        if !alarms.is_empty() && (is_omitted || is_late || !damage.is_empty()) {
+            message += "\nits stderr names a failure:";
+            for line in alarms {
+                message += &format!("\n| {line}");
+            }
+        }
+
+        message += damage;
         if last_lines.is_empty() {
             message += "\nits stderr is empty";
         } else {
@@ -67,6 +133,17 @@ impl StderrTail {
         }
 
         escape_terminal_controls(&message)
+    }
+
+    pub(super) fn find_mention(&self, damage: &FileDamage) -> Option<Mention> {
+        let lines = self.list_alarms().into_iter().chain(self.list_lines());
+        lines.filter_map(|line| damage.find_mention(line)).max()
+    }
+
+    fn list_alarms(&self) -> Vec<&str> {
+        let is_recent = self.time <= self.alarms.time + MAX_AGE_OF_ALARM;
+        let lines = self.alarms.lines.iter().filter(|_| is_recent);
+        lines.map(String::as_str).collect()
     }
 
     fn list_lines(&self) -> Vec<&str> {
@@ -84,6 +161,11 @@ impl StderrTail {
         lines.extend(self.last.iter().map(String::as_str));
         lines
     }
+}
+
+fn shorten_line(line: &str) -> &str {
+    let end = line.char_indices().nth(MAX_CHARACTERS);
+    end.map_or(line, |(end, _)| &line[..end])
 }
 
 /// As in JavaScript, Java and Ruby.
@@ -105,6 +187,29 @@ mod tests {
         }
 
         tail.list_lines().join(",")
+    }
+
+    #[test]
+    fn first_lines_of_the_latest_worst_failure_are_kept() {
+        for (lines, expected) in [
+            (
+                "0 error a,1 FATAL b,1 text,1 other,2 error c",
+                "FATAL b,text",
+            ),
+            ("0 panic a,5 error b,5 error b,6 error c", "error b,error c"),
+            ("0 panic a,5 serving", ""),
+        ] {
+            let mut tail = StderrTail::default();
+            for line in lines.split(',') {
+                let (seconds, line) = line.split_once(' ').unwrap();
+                tail.push(
+                    SimTime::ZERO + SimDuration::from_secs(seconds.parse().unwrap()),
+                    line,
+                );
+            }
+
+            assert_eq!(tail.list_alarms().join(","), expected);
+        }
     }
 
     #[test]

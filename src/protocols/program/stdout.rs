@@ -1,19 +1,19 @@
-//! Notices answers that stay in the buffer of a program's stdout.
+//! Notices answers that stay in the buffer of a program's stdout, and a program that stops answering.
 //!
 //! Runners see the buffers of Python's `sys.stdout`, of Node.js and of the C library, and each line
 //! without a line break. A buffer of the program itself, such as Rust's `BufWriter`, shows only as
 //! silence.
 
 use crate::base::{SimDuration, SimTime};
-use crate::workload::HeldOutput;
+use crate::workload::{HeldOutput, Silence};
 
 /// A program may flush after a batch or on a short timer.
 const MAX_DELAY_OF_FLUSH: SimDuration = SimDuration::from_secs(1);
 
-/// All times are on the monotonic clock of the program.
 #[derive(Default)]
 pub(in crate::protocols) struct StdoutWatch {
-    /// The time of the last line, or of the first byte that the buffer has kept since then.
+    /// The time of the last line, or of the first byte that the buffer has kept since then, on the
+    /// monotonic clock of the program.
     unflushed_since: Option<SimTime>,
     has_held_output: bool,
     had_output_at_timeout: bool,
@@ -21,8 +21,10 @@ pub(in crate::protocols) struct StdoutWatch {
     is_flush_overdue: bool,
 
     /// The request of the setup and its answer do not count.
-    has_request: bool,
-    has_printed: bool,
+    has_answered: bool,
+    /// The requests since the last answer.
+    unanswered: Option<Silence>,
+    /// True if a client has given up one of them.
     has_timed_out: bool,
 }
 
@@ -33,13 +35,28 @@ impl StdoutWatch {
         self.is_flush_overdue = false;
     }
 
-    pub(in crate::protocols) fn on_request(&mut self) {
-        self.has_request = true;
+    /// `now` is the simulated time.
+    pub(in crate::protocols) fn on_request(&mut self, now: SimTime) {
+        let first = Silence {
+            since: now,
+            requests: 0,
+            has_answered: self.has_answered,
+        };
+        self.unanswered.get_or_insert(first).requests += 1;
+    }
+
+    pub(in crate::protocols) fn on_answer(&mut self) {
+        self.has_answered = true;
+        self.forget_requests();
+    }
+
+    /// A fault that ends the process also explains its missing answers.
+    pub(super) fn forget_requests(&mut self) {
+        self.unanswered = None;
+        self.has_timed_out = false;
     }
 
     pub(in crate::protocols) fn on_line(&mut self, now: SimTime) {
-        self.has_printed |= self.has_request;
-
         if self.unflushed_since.is_some() {
             self.on_buffer(true, now);
         }
@@ -56,7 +73,7 @@ impl StdoutWatch {
 
     /// A client has given up a request.
     pub(super) fn on_timeout(&mut self) {
-        self.has_timed_out |= self.has_request;
+        self.has_timed_out |= self.unanswered.is_some();
         self.had_output_at_timeout |= self.is_unflushed();
         self.is_flush_overdue = self.is_unflushed();
     }
@@ -76,10 +93,14 @@ impl StdoutWatch {
             Some(HeldOutput::Seen)
         } else if self.had_output_at_timeout {
             Some(HeldOutput::Brief)
-        } else if self.has_timed_out && !self.has_printed {
-            Some(HeldOutput::Possible)
         } else {
             None
         }
+    }
+
+    /// A node that answers can still lose a single request, as when it forwards it.
+    pub(super) fn find_silence(&self) -> Option<Silence> {
+        let silence = self.unanswered.filter(|_| self.has_timed_out)?;
+        (silence.requests > 1 || !silence.has_answered).then_some(silence)
     }
 }

@@ -3,48 +3,27 @@
 //! Source: `src/assert/mod.rs` and `src/internal/local_handler.rs` of antithesis-sdk-rust 0.2.
 
 use serde::Deserialize;
-use serde_json::{Deserializer, Map, Value};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::base::long_text::{escape_terminal_controls, shorten_message};
 use crate::base::{Address, SimTime};
-use crate::workload::{AssertionAccount, FailedAssertion, Requirement};
+use crate::guest::{LooseObject, UnreadOutput};
+use crate::workload::{AssertionAccount, Requirement};
 
 const ASSERT: &str = "antithesis_assert";
 /// Other keys of the SDKs, such as `antithesis_setup`, differ in at least four letters.
 const MAX_TYPING_MISTAKES: usize = 2;
 
-#[derive(Deserialize)]
-struct Line {
-    antithesis_assert: Option<Report>,
-    /// Events and hints, which decide nothing.
-    #[serde(flatten)]
-    others: Map<String, Value>,
-}
-
-impl Line {
-    fn into_report(self) -> Result<Option<Report>, String> {
-        let is_misspelt = |key: &String| strsim::osa_distance(key, ASSERT) <= MAX_TYPING_MISTAKES;
-        if self.others.keys().any(is_misspelt) {
-            return Err(format!("expected the key `{ASSERT}`"));
-        }
-        self.antithesis_assert.map(Report::check).transpose()
-    }
-}
-
-#[derive(Deserialize)]
 struct Report {
     assert_type: AssertType,
     message: String,
     /// False if the line only declares the assertion.
-    #[serde(default = "is_usual")]
     hit: bool,
-    #[serde(default = "is_usual")]
     must_hit: bool,
     condition: Option<bool>,
-    #[serde(default)]
-    details: Value,
-    #[serde(default)]
-    location: Value,
+    /// Its place and its details, which decide nothing.
+    context: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -55,10 +34,6 @@ enum AssertType {
     Reachability,
 }
 
-fn is_usual() -> bool {
-    true
-}
-
 /// Adds the assertions of one line to `account`. Returns a sentence about each for the log.
 pub(super) fn read_assertions(
     line: &str,
@@ -67,42 +42,137 @@ pub(super) fn read_assertions(
 ) -> Vec<String> {
     let mut sentences = Vec::new();
 
-    // The line break is a write of its own, so the objects of two threads can share a line.
-    for parsed in Deserializer::from_str(line).into_iter::<Line>() {
-        let parsed = parsed.map_err(|error| error.to_string());
-
-        match parsed.and_then(Line::into_report) {
-            Ok(None) => {}
-            Ok(Some(report)) => sentences.extend(report.add_to(account, at, host)),
+    for parsed in parse_line(line) {
+        match parsed {
+            Ok(report) => sentences.extend(report.add_to(account, at, host)),
             Err(why) => {
-                let line = escape_terminal_controls(&shorten_message(line));
-                let text = format!("{host} has written the assertion `{line}`: {why}");
+                let text = format!("{host} has written the assertion {}: {why}", quote(line));
                 account.unreadable.get_or_insert(text.clone());
                 sentences.push(text);
-                break;
             }
         }
     }
+
+    sentences.dedup();
     sentences
 }
 
-impl Report {
-    fn check(self) -> Result<Self, String> {
-        if self.hit && self.assert_type != AssertType::Reachability && self.condition.is_none() {
-            return Err("missing field `condition`".to_owned());
+/// A program may have formatted a failure that never happened, so its memory proves no violation.
+pub(super) fn doubt_unread_output(
+    output: &UnreadOutput,
+    host: Address,
+    account: &mut AssertionAccount,
+) {
+    const REMEDY: &str = "flush `sdk.jsonl` after each line";
+
+    let text = match output {
+        UnreadOutput::InMemory(line) => {
+            let mut reports = parse_line(line).into_iter().flatten();
+            let Some(report) = reports.find(Report::has_failed) else {
+                return;
+            };
+            let name = quote(&report.message);
+            format!(
+                "{host} has a failure of the assertion {name} in its memory, but has not written it: {REMEDY}"
+            )
         }
-        Ok(self)
+        UnreadOutput::Unfinished(line) => {
+            format!(
+                "{host} has not finished the assertion {}: {REMEDY}",
+                quote(line)
+            )
+        }
+        UnreadOutput::Bypassed => format!(
+            "{host} has mapped `sdk.jsonl`, or replaced it with a link, so its assertions are \
+             unknown: append to the file"
+        ),
+    };
+    account.unreadable.get_or_insert(text);
+}
+
+/// The line break is a write of its own, so the objects of two threads can share a line.
+fn parse_line(line: &str) -> Vec<Result<Report, String>> {
+    let mut reports = Vec::new();
+    let mut rest = line.trim();
+
+    while !rest.is_empty() {
+        let next = match LooseObject::split(rest.as_bytes()) {
+            Some(object) => {
+                reports.extend(Report::find(&object).transpose());
+                Some(rest.len() - object.rest.len())
+            }
+            None => {
+                reports.push(Err("expected one object of JSON in each line".to_owned()));
+
+                let keys = rest.match_indices(ASSERT);
+                let mut starts = keys.filter_map(|(key, _)| rest[..key].rfind('{'));
+                starts.find(|start| *start > 0)
+            }
+        };
+        rest = next.map_or("", |next| rest[next..].trim_start());
+    }
+    reports
+}
+
+impl Report {
+    /// Events and hints have no report.
+    fn find(line: &LooseObject<'_>) -> Result<Option<Self>, String> {
+        if let Some(fields) = line.get(ASSERT) {
+            let fields = LooseObject::split(fields).ok_or("expected an object")?;
+            return Report::parse(&fields).map(Some);
+        }
+
+        let mut keys = line
+            .members
+            .iter()
+            .map(|(key, _)| String::from_utf8_lossy(key));
+        match keys.any(|key| strsim::osa_distance(&key, ASSERT) <= MAX_TYPING_MISTAKES) {
+            true => Err(format!("expected the key `{ASSERT}`")),
+            false => Ok(None),
+        }
+    }
+
+    fn parse(fields: &LooseObject<'_>) -> Result<Self, String> {
+        let missing = |key| format!("missing field `{key}`");
+        let message = fields.get("message").ok_or_else(|| missing("message"))?;
+
+        let report = Report {
+            assert_type: read_field(fields, "assert_type")?
+                .ok_or_else(|| missing("assert_type"))?,
+            message: read_text(message),
+            hit: read_field(fields, "hit")?.unwrap_or(true),
+            must_hit: read_field(fields, "must_hit")?.unwrap_or(true),
+            condition: read_field(fields, "condition")?,
+            context: describe_place(fields).unwrap_or_default() + &describe_details(fields),
+        };
+
+        if report.hit
+            && report.assert_type != AssertType::Reachability
+            && report.condition.is_none()
+        {
+            return Err(missing("condition"));
+        }
+        Ok(report)
+    }
+
+    fn has_failed(&self) -> bool {
+        let is_forbidden = match self.assert_type {
+            AssertType::Always => self.condition != Some(true),
+            AssertType::Sometimes => false,
+            AssertType::Reachability => !self.must_hit,
+        };
+        self.hit && is_forbidden
     }
 
     fn add_to(&self, account: &mut AssertionAccount, at: SimTime, host: Address) -> Option<String> {
         let is_true = self.condition == Some(true);
-        let (name, is_met, has_failed) = match self.assert_type {
-            AssertType::Always => ("always", true, !is_true),
-            AssertType::Sometimes => ("sometimes", is_true, false),
-            AssertType::Reachability if self.must_hit => ("reachable", true, false),
-            AssertType::Reachability => ("unreachable", false, true),
+        let (name, is_met) = match self.assert_type {
+            AssertType::Always => ("always", true),
+            AssertType::Sometimes => ("sometimes", is_true),
+            AssertType::Reachability if self.must_hit => ("reachable", true),
+            AssertType::Reachability => ("unreachable", false),
         };
-        let message = escape_terminal_controls(&self.message);
+        let message = escape_terminal_controls(&self.message).replace('\n', " ");
 
         account.has_assertions = true;
         if self.must_hit {
@@ -118,41 +188,56 @@ impl Report {
             _ if is_true => "is true",
             _ => "is false",
         };
-        let sentence = format!(
-            "the assertion {name} `{message}` {result}{}",
-            self.describe_context()
-        );
+        let context = escape_terminal_controls(&self.context);
+        let sentence = format!("the assertion {name} `{message}` {result}{context}");
 
-        if has_failed {
-            account.failure.get_or_insert_with(|| FailedAssertion {
-                at,
-                host,
-                message,
-                text: format!("on {host}, {sentence}"),
-            });
+        if self.has_failed() {
+            account.add_failure(at, host, &message, &sentence);
         }
         Some(sentence)
     }
+}
 
-    fn describe_context(&self) -> String {
-        let mut text = String::new();
+fn read_field<T: DeserializeOwned>(
+    fields: &LooseObject<'_>,
+    key: &str,
+) -> Result<Option<T>, String> {
+    let value = fields.get(key).unwrap_or(b"null");
+    serde_json::from_slice(value).map_err(|error| format!("in `{key}`, {error}"))
+}
 
-        if let Some(file) = self.location["file"]
-            .as_str()
-            .filter(|file| !file.is_empty())
-        {
-            text += &format!(" in {file}");
-            if let Some(line @ 1..) = self.location["begin_line"].as_u64() {
-                text += &format!(":{line}");
-            }
-        }
+/// A text with a lone surrogate stays as it was written.
+fn read_text(value: &[u8]) -> String {
+    let keep = |_| String::from_utf8_lossy(value).trim_matches('"').to_owned();
+    serde_json::from_slice(value).unwrap_or_else(keep)
+}
 
-        let is_empty = self.details.as_object().is_some_and(Map::is_empty);
-        if !self.details.is_null() && !is_empty {
-            text += &format!(", with {}", shorten_message(&self.details.to_string()));
-        }
-        escape_terminal_controls(&text)
+fn describe_place(fields: &LooseObject<'_>) -> Option<String> {
+    let location = LooseObject::split(fields.get("location")?)?;
+    let file: String = read_field(&location, "file").ok()??;
+
+    match read_field::<u64>(&location, "begin_line") {
+        _ if file.is_empty() => None,
+        Ok(Some(line @ 1..)) => Some(format!(" in {file}:{line}")),
+        _ => Some(format!(" in {file}")),
     }
+}
+
+fn describe_details(fields: &LooseObject<'_>) -> String {
+    let details = fields.get("details").unwrap_or(b"null");
+    let details = match serde_json::from_slice::<Value>(details) {
+        Ok(value) => value.to_string(),
+        Err(_) => String::from_utf8_lossy(details).into_owned(),
+    };
+
+    match details.as_str() {
+        "null" | "{}" => String::new(),
+        details => format!(", with {}", shorten_message(details)),
+    }
+}
+
+fn quote(text: &str) -> String {
+    format!("`{}`", escape_terminal_controls(&shorten_message(text)))
 }
 
 #[cfg(test)]
@@ -192,7 +277,7 @@ mod tests {
             );
             let account = read(&[&fields]);
 
-            assert_eq!(account.failure.is_some(), has_failed, "{fields}");
+            assert_eq!(!account.failures.is_empty(), has_failed, "{fields}");
             assert_eq!(account.requirements.into_values().next(), count, "{fields}");
         }
     }
@@ -200,7 +285,37 @@ mod tests {
     #[test]
     fn assertion_without_a_condition_is_unreadable() {
         let account = read(&[r#""assert_type": "always""#]);
-        assert!(account.failure.is_none() && account.unreadable.is_some());
+        assert!(account.failures.is_empty() && account.unreadable.is_some());
+    }
+
+    #[test]
+    fn details_decide_nothing() {
+        let deep = "[".repeat(200) + &"]".repeat(200);
+
+        for details in ["-nan", r#"{"a": Infinity}"#, "1e999", r#""\ud800""#, &deep] {
+            let fields =
+                format!(r#""details": {details}, "assert_type": "always", "condition": false"#);
+            let account = read(&[&fields]);
+
+            assert_eq!(account.unreadable, None);
+            assert!(account.failures[0].sentence.ends_with(details), "{details}");
+        }
+    }
+
+    #[test]
+    fn broken_object_hides_no_later_one() {
+        let failure = r#"{"antithesis_assert": {"assert_type": "always", "message": "m", "condition": false}}"#;
+
+        for broken in [&failure[..30], "text", r#"{"antithesis_assert": 1}"#] {
+            let mut account = AssertionAccount::default();
+            let line = format!("{broken}{failure}");
+
+            read_assertions(&line, (SimTime::ZERO, NodeId(0).into()), &mut account);
+            assert!(
+                account.failures.len() == 1 && account.unreadable.is_some(),
+                "{line}"
+            );
+        }
     }
 
     #[test]

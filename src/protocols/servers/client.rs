@@ -86,7 +86,7 @@ impl Client<ServerNode> for ServerClient {
             (WAKE, _) if self.id.is_none() => return self.start(ctx),
             (WAKE, _) => {}
             (TIMEOUT, Some(_)) if self.runs_tests() => {
-                self.log("atropos: the test has timed out", ctx);
+                self.remark("the test has timed out", ctx);
                 self.request = None;
                 if let Some(host) = &mut self.host {
                     host.kill(PROGRAM);
@@ -102,7 +102,7 @@ impl Client<ServerNode> for ServerClient {
             }
             // The driver may wait forever, and a late answer would belong to the next request.
             (TIMEOUT, _) => {
-                self.log("atropos: the request has timed out", ctx);
+                self.remark("the request has timed out", ctx);
                 self.watch_stdout(ctx).on_timeout_of_only_request();
                 self.request = None;
                 self.start_client(ctx);
@@ -207,7 +207,7 @@ impl ServerClient {
             "addresses": Vec::from_iter(addresses),
         });
         host.write_line(PROGRAM, init.to_string());
-        self.log("atropos: the client starts", ctx);
+        self.remark("the client starts", ctx);
         self.watch_stdout(ctx).on_start();
     }
 
@@ -255,7 +255,7 @@ impl ServerClient {
                     .deployment
                     .read_assertions(&line, ctx.now(), ctx.id().into())
                 {
-                    self.log(&format!("atropos: {text}"), ctx);
+                    self.remark(&text, ctx);
                 }
             }
             HostEvent::Output(_, Output::Call(call)) => {
@@ -308,10 +308,7 @@ impl ServerClient {
             End::Exit(code) => code,
             End::Signal(signal) => 128 + signal,
         };
-        self.log(
-            &format!("atropos: the test exits with the code {code}"),
-            ctx,
-        );
+        self.remark(&format!("the test exits with the code {code}"), ctx);
 
         let response = json!({ "type": "test_ok", "exit_code": code });
         self.accept_response(&response.to_string(), ctx);
@@ -334,6 +331,7 @@ impl ServerClient {
             _ if self.request.is_none() => return Err("no request is open".to_owned()),
             _ => {
                 self.watch_stdout(ctx).on_line(ctx.now());
+                self.watch_stdout(ctx).on_answer();
                 self.accept_response(line, ctx);
             }
         }
@@ -405,11 +403,11 @@ impl ServerClient {
         };
 
         if self.runs_tests() {
-            self.log("atropos: the test starts", ctx);
+            self.remark("the test starts", ctx);
             self.start_program(ctx);
         } else if let Some(host) = &mut self.host {
             host.write_line(PROGRAM, line);
-            self.watch_stdout(ctx).on_request();
+            self.watch_stdout(ctx).on_request(ctx.now());
         }
     }
 
@@ -422,6 +420,14 @@ impl ServerClient {
         let mut records = self.deployment.records.borrow_mut();
         records.client_logs[ctx.id().index()].push(ctx.now(), text);
         self.stderr.push(ctx.now(), text);
+    }
+
+    /// Adds a line of atropos itself to the log.
+    fn remark(&mut self, text: &str, ctx: &Context) {
+        let line = format!("atropos: {text}");
+        let mut records = self.deployment.records.borrow_mut();
+        records.client_logs[ctx.id().index()].push(ctx.now(), &line);
+        self.stderr.push_remark(ctx.now(), &line);
     }
 
     /// A broken client says nothing about the servers.

@@ -6,12 +6,14 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::assertions::read_assertions;
+use super::assertions::{doubt_unread_output, read_assertions};
 use super::tasks::Tasks;
 use crate::base::{Address, Digest, NodeId, Probability, SimDuration, SimTime};
-use crate::guest::{DiskImage, GuestFailure, Host, START_OF_RUN_NS, Segment, ServerConfig};
+use crate::guest::{
+    DiskImage, GuestFailure, Host, START_OF_RUN_NS, SdkProbe, Segment, ServerConfig,
+};
 use crate::protocols::program::monitor::ProgramRecords;
-use crate::workload::{DeadServer, MessageCounts, ServerAccount};
+use crate::workload::{AssertionAccount, DeadServer, MessageCounts, ServerAccount};
 
 /// Each phase is a simulation of its own, whose time begins at 0.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -55,6 +57,7 @@ pub(super) struct Deployment {
     pub(super) machines: Vec<RefCell<Machine>>,
     /// The hosts of the clients, between the startup and the run.
     pub(super) hosts_of_clients: RefCell<BTreeMap<Address, Host>>,
+    sdk_probes: RefCell<Vec<(Address, SdkProbe)>>,
     /// The nodes that a command has removed from the cluster.
     pub(super) removed: RefCell<BTreeSet<NodeId>>,
     /// The latest report of a client, with its term.
@@ -118,6 +121,7 @@ impl Deployment {
             in_transit: RefCell::default(),
             machines: (0..counts[0]).map(|_| RefCell::default()).collect(),
             hosts_of_clients: RefCell::default(),
+            sdk_probes: RefCell::default(),
             removed: RefCell::default(),
             leader: Cell::new(None),
             last_term: Cell::new(0),
@@ -191,6 +195,18 @@ impl Deployment {
         read_assertions(line, (at, host), &mut self.records.borrow_mut().assertions)
     }
 
+    /// Call this function at the end, while the programs still run.
+    pub(super) fn take_assertions(&self) -> AssertionAccount {
+        let mut account = std::mem::take(&mut self.records.borrow_mut().assertions);
+
+        for (host, probe) in self.sdk_probes.take() {
+            for output in probe.take_unread_output().unwrap_or_default() {
+                doubt_unread_output(&output, host, &mut account);
+            }
+        }
+        account
+    }
+
     pub(super) fn deliver(&self, segment: Segment, host: &mut Host) {
         if self.phase.get() == Phase::Startup {
             let mut in_transit = self.in_transit.borrow_mut();
@@ -217,6 +233,9 @@ impl Deployment {
         if let Some(bytes) = self.conditions.memory_bytes {
             host.limit_memory(bytes);
         }
+
+        let probe = host.create_sdk_probe();
+        self.sdk_probes.borrow_mut().push((name, probe));
         Ok(host)
     }
 

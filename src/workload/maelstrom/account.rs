@@ -23,6 +23,8 @@ pub(crate) struct ClientAccount {
     pub(crate) unreadable: Option<OmittedResponses>,
     /// The `text` of each error, by the position of its operation among all invocations.
     pub(crate) errors: BTreeMap<usize, String>,
+    /// With the name of the program that has first stopped answering.
+    pub(crate) silence: Option<(Silence, String)>,
 }
 
 /// Responses that the history lacks, with the first one as an example.
@@ -41,8 +43,18 @@ pub(crate) enum HeldOutput {
     Seen,
     /// The runner has seen output at a timeout, but a flush or a restart followed.
     Brief,
-    /// The program has printed nothing.
+    /// The program has printed nothing, not even the answer to `init`.
     Possible,
+}
+
+/// A program has answered none of its last requests, and at least one of them has timed out.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct Silence {
+    /// The time at which the first of them arrived.
+    pub(crate) since: SimTime,
+    pub(crate) requests: u64,
+    /// True if the program has answered an earlier request of the workload.
+    pub(crate) has_answered: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -99,6 +111,23 @@ impl fmt::Display for HeldOutput {
             f,
             "{evidence}: stdout needs a flush after each message and its line break"
         )
+    }
+}
+
+/// The text follows the name of the program.
+impl fmt::Display for Silence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let since = self.since.since(SimTime::ZERO);
+        match self.requests {
+            1 => write!(
+                f,
+                "has stopped answering: its request at {since} got no answer"
+            ),
+            count => write!(
+                f,
+                "has stopped answering: its {count} requests since {since} got no answer"
+            ),
+        }
     }
 }
 

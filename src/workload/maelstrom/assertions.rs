@@ -10,9 +10,11 @@ pub(crate) struct AssertionAccount {
     pub(crate) has_assertions: bool,
     /// How often the programs have met each. A process of an SDK reports only the first time.
     pub(crate) requirements: BTreeMap<Requirement, u64>,
-    /// The first one, which ends the run.
+    /// The first failure of each assertion, in the order of time.
+    pub(crate) failures: Vec<FailedAssertion>,
+    /// The first of them, if it has kept the run from beginning.
     pub(crate) failure: Option<FailedAssertion>,
-    /// Describes the first line that is no assertion, and may hide a failure.
+    /// Describes the first output that could not be read, and may hide a failure.
     pub(crate) unreadable: Option<String>,
 }
 
@@ -21,8 +23,50 @@ pub(crate) struct FailedAssertion {
     pub(crate) at: SimTime,
     pub(crate) host: Address,
     /// Identifies the assertion.
-    pub(crate) message: String,
-    pub(crate) text: String,
+    pub(crate) message: &'static str,
+    pub(crate) sentence: String,
+}
+
+impl AssertionAccount {
+    /// A program can put a value into each message.
+    const MAX_FAILURES: usize = 32;
+
+    pub(crate) fn add_failure(
+        &mut self,
+        at: SimTime,
+        host: Address,
+        message: &str,
+        sentence: &str,
+    ) {
+        let is_new = self.failures.iter().all(|known| known.message != message);
+
+        if is_new && self.failures.len() < Self::MAX_FAILURES {
+            self.failures.push(FailedAssertion {
+                at,
+                host,
+                message: intern(message),
+                sentence: sentence.to_owned(),
+            });
+        }
+    }
+}
+
+impl FailedAssertion {
+    const PREFIX: &str = "failed-assertion:";
+
+    pub(crate) fn describe(&self) -> String {
+        format!("on {}, {}", self.host, self.sentence)
+    }
+
+    /// A failure is a counter of its run, so that tables and shards have it.
+    pub(crate) fn name_counter(&self) -> &'static str {
+        intern(&format!("{}{}", Self::PREFIX, self.message))
+    }
+
+    /// Returns the message, if `counter` stands for a failure.
+    pub(crate) fn of_counter(counter: &str) -> Option<&str> {
+        counter.strip_prefix(Self::PREFIX)
+    }
 }
 
 /// An assertion that at least one run of a sweep must meet. It is a counter of each run, so that

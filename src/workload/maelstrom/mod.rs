@@ -7,7 +7,7 @@ mod config;
 
 pub(crate) use account::{
     ClientAccount, DeadServer, HeldOutput, MessageCounts, OmittedResponses, OperationClass,
-    RequestCounts, ServerAccount,
+    RequestCounts, ServerAccount, Silence,
 };
 pub(crate) use assertions::{AssertionAccount, FailedAssertion, Requirement};
 pub(crate) use config::{MaelstromConfig, MaelstromWorkload, NeighbourLayout};

@@ -1,9 +1,19 @@
 //! Programs assert in the format of the SDKs of Antithesis, or test with their exit code.
 #![cfg(native_runner)]
 
+use std::sync::LazyLock;
+
+use serde_json::Value;
+
+use super::native::compile;
 use super::servers::{create_ready_store, describe_fault};
-use super::{find_check, parse_results};
-use crate::folder::Folder;
+use super::{find_check, has_interpreter, parse_results};
+use crate::folder::{Ended, Folder, create_command};
+
+static ASSERTS: LazyLock<String> = LazyLock::new(|| compile("cc", "asserts.c"));
+
+const FAILURE: &str =
+    r#"{"antithesis_assert": {"assert_type": "always", "message": "m", "condition": false}}"#;
 
 /// The arguments are the type, the message, `must_hit`, `hit` and `condition`.
 const ASSERT: &str = r#"
@@ -19,8 +29,167 @@ fn create_store(script: &str, faults: &str) -> Folder {
     create_ready_store(1, &(processes + ASSERT), faults)
 }
 
+/// `script` is the only process of one host, and `client` the program of the tests.
+fn create_host(script: &str, client: &str, rest: &str) -> Folder {
+    let folder = Folder::new("assertions");
+    folder.write("test.sh", format!("#!/bin/sh\n{client}"));
+    folder.write(
+        "test.toml",
+        format!(
+            "edition = 2\nprotocol = 'servers'\nnodes = 1\nduration = '600ms'\n\
+             clients = {{ count = 1, think = '200ms' }}\n\
+             [servers]\nprocesses = ['sh server.sh']\nclient = 'test.sh'\nworkload = 'test'\n\
+             turn_timeout = '10m'\nfiles.'server.sh' = '''\nout=$ANTITHESIS_SDK_LOCAL_OUTPUT\n{script}\n'''\
+             {ASSERT}{rest}"
+        ),
+    );
+    folder
+}
+
+fn run(folder: &Folder) -> Value {
+    parse_results(&folder.atropos("run test.toml --json"))
+}
+
 #[test]
-fn false_always_and_reached_unreachable_end_the_run() {
+fn no_way_of_writing_loses_an_assertion() {
+    let asserts = &*ASSERTS;
+    let mut cases = vec![
+        (format!("{asserts} stdio false"), "invalid"),
+        (format!("{asserts} stdio true"), "valid"),
+        (format!("{asserts} own-buffer false"), "unknown"),
+        (format!("{asserts} own-buffer true"), "valid"),
+        (format!("printf %s '{FAILURE}' >>$out"), "invalid"),
+        (format!("printf %s '{}' >>$out", &FAILURE[..40]), "unknown"),
+        (format!("rm $out; echo '{FAILURE}' >>$out"), "invalid"),
+        (
+            format!("echo '{FAILURE}' >$out.new; mv $out.new $out"),
+            "invalid",
+        ),
+        (format!("echo '{FAILURE}' >new; mv new $out"), "invalid"),
+        (format!("echo '{FAILURE}' >$out.other"), "valid"),
+        ("ln -sf /dev/null $out".to_owned(), "unknown"),
+    ];
+    if has_interpreter("python3") {
+        let write = "import sys, time; f = open(sys.argv[1], \"a\"); print(sys.argv[2], file=f); time.sleep(9)";
+        cases.push((
+            format!("python3 -S -c '{write}' $out '{FAILURE}'"),
+            "invalid",
+        ));
+    }
+
+    for (script, verdict) in cases {
+        let results = run(&create_host(&format!("{script}; sleep 9"), "", ""));
+        assert_eq!(results["verdict"], verdict, "{script}: {results:#}");
+
+        if verdict != "valid" {
+            assert_eq!(find_check(&results, "assertions").0, verdict, "{script}");
+        }
+    }
+}
+
+#[test]
+fn crash_does_not_hide_a_buffered_failure() {
+    let script = format!(
+        "[ -e ran ] || {{ touch ran; sync; {} own-buffer false; }}; sleep 9",
+        *ASSERTS
+    );
+    let crash = describe_fault("crash", "target = 0; at = '300ms'; for = '1ms'");
+
+    let (verdict, detail) = find_check(&run(&create_host(&script, "", &crash)), "assertions");
+    assert_eq!(verdict, "unknown");
+    assert!(detail.contains("`m` in its memory"), "{detail}");
+}
+
+#[test]
+fn assertion_that_prepare_meets_counts_in_each_seed() {
+    let prepare = "prepare = ['./assert sometimes new true true true']";
+    let folder = create_host(
+        "./assert sometimes new true false false; sleep 9",
+        "",
+        prepare,
+    );
+
+    let text = folder.atropos("sweep test.toml --seeds 0..2").with(0);
+    assert!(text.unwrapped().contains("1 of 1 met"), "{text:#?}");
+}
+
+#[test]
+fn exit_after_an_assertion_does_not_hide_it() {
+    let fails = "./assert always m true true false; exit 1";
+    let prepare = format!("prepare = [\"sh -c '{fails}'\"]");
+
+    for (script, rest) in [
+        (format!("sleep 0.3; {fails}"), ""),
+        (fails.to_owned(), "form = ['sleep 1']"),
+        ("sleep 9".to_owned(), &prepare),
+    ] {
+        let results = run(&create_host(&script, "", rest));
+        assert_eq!(
+            results["program"]["failure_kind"], "assertions/m",
+            "{results:#}"
+        );
+    }
+}
+
+#[test]
+fn first_failure_does_not_hide_the_others() {
+    let script = "./assert sometimes rare true false false
+        for name in first first second; do sleep 0.1; ./assert always $name true true false; done; sleep 9";
+    let client = format!("sleep 0.4; echo '{FAILURE}' >>$ANTITHESIS_SDK_LOCAL_OUTPUT; exit 1");
+    let folder = create_host(script, &client, "");
+
+    let results = run(&folder);
+    assert_eq!(results["program"]["failure_kind"], "assertions/first");
+    assert_eq!(find_check(&results, "workload").0, "invalid");
+
+    let (_, detail) = find_check(&results, "assertions");
+    let counts = ["`first`", "`second`", "`m`"].map(|name| detail.matches(name).count());
+    assert_eq!(counts, [1; 3], "{detail}");
+
+    let text = folder.atropos("sweep test.toml --seeds 0..2").with(1);
+    for part in [
+        "`second` in 2 seeds, first 0x0",
+        "not the assertion sometimes `rare`",
+    ] {
+        assert!(text.unwrapped().contains(part), "{text:#?}");
+    }
+}
+
+#[test]
+fn full_real_disk_under_a_mapping_is_no_violation() {
+    let mount = "mkdir -p small && mount -t tmpfs -o size=1m none small";
+    let run_on_small_disk = |folder: &Folder, command: &str| {
+        let mut unshare = create_command("unshare");
+        unshare.args(["-rm", "sh", "-c", &format!("{mount} && {command}")]);
+        unshare.current_dir(&folder.0).output().map(Ended::new)
+    };
+
+    let probe = run_on_small_disk(&Folder::new("mount"), "true");
+    if !probe.is_ok_and(|ended| ended.code == Some(0)) {
+        return super::report_skip("a namespace with a tmpfs");
+    }
+
+    for (mode, code, reason) in [
+        ("map", 2, "make room"),
+        ("map-removed", 2, "make room"),
+        ("map-beyond-end", 1, "killed by the signal 7"),
+    ] {
+        let folder = create_host(&format!("exec {} {mode}", *ASSERTS), "", "");
+        let command = format!(
+            "TMPDIR=$PWD/small '{}' run test.toml",
+            env!("CARGO_BIN_EXE_atropos")
+        );
+
+        let ended = run_on_small_disk(&folder, &command).unwrap().with(code);
+        assert!(
+            (ended.unwrapped() + &ended.err).contains(reason),
+            "{ended:#?}"
+        );
+    }
+}
+
+#[test]
+fn false_always_and_reached_unreachable_are_violations() {
     for (arguments, is_violation) in [
         ("always rule true true true", false),
         ("always rule true true false", true),
@@ -40,7 +209,6 @@ fn false_always_and_reached_unreachable_end_the_run() {
             results["program"]["failure_kind"] == "assertions/rule",
             is_violation
         );
-        assert_eq!(results["sim_seconds"].as_f64() < Some(1.0), is_violation);
     }
 }
 
@@ -124,7 +292,7 @@ fn unreadable_assertion_is_unknown() {
     assert_eq!(find_check(&results, "assertions").0, "unknown");
 }
 
-fn run_test_program(script: &str) -> (Folder, serde_json::Value) {
+fn run_test_program(script: &str) -> (Folder, Value) {
     let folder = Folder::new("test-program");
     folder.write("test.sh", format!("#!/bin/sh\n{script}"));
     folder.write(
@@ -140,9 +308,7 @@ fn run_test_program(script: &str) -> (Folder, serde_json::Value) {
 
 #[test]
 fn exit_code_of_a_test_program_decides() {
-    let assertion =
-        r#"{"antithesis_assert": {"assert_type": "always", "message": "m", "condition": false}}"#;
-    let asserts = format!("echo '{assertion}' > $ANTITHESIS_SDK_LOCAL_OUTPUT");
+    let asserts = format!("echo '{FAILURE}' > $ANTITHESIS_SDK_LOCAL_OUTPUT");
 
     for (script, verdict, kind) in [
         ("echo fine", "valid", None),

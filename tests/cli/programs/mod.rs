@@ -7,6 +7,7 @@ mod assertions;
 mod commands;
 mod editions;
 mod erasures;
+mod explanations;
 mod failures;
 mod life_cycle;
 mod limits;
@@ -37,15 +38,16 @@ fn has_interpreter(interpreter: &str) -> bool {
         .output()
         .is_ok();
     if !is_found {
-        // The test harness would hide the output of `eprintln!`.
-        let test = std::thread::current().name().unwrap_or("a test").to_owned();
-        let _ = writeln!(
-            std::io::stderr(),
-            "skipped {test}: it needs `{interpreter}`"
-        );
+        report_skip(&format!("`{interpreter}`"));
     }
 
     is_found
+}
+
+fn report_skip(need: &str) {
+    // The test harness would hide the output of `eprintln!`.
+    let test = std::thread::current().name().unwrap_or("a test").to_owned();
+    let _ = writeln!(std::io::stderr(), "skipped {test}: it needs {need}");
 }
 
 /// Returns a folder with `node.py`, or `None` without Python.

@@ -197,12 +197,12 @@ fn stdout_of_python_needs_a_flush() {
 #[test]
 fn answers_that_stay_in_the_buffer_are_named() {
     const SEEN: &str = "n0 kept output in the buffer of its stdout";
-    const POSSIBLE: &str = "n0 printed no answer, which may be in a buffer";
+    const SILENT: &str = "n0 has stopped answering";
 
     let cases = [
         ("print(line)", Some(SEEN)),
         ("print(line, end='', flush=True)", Some(SEEN)),
-        ("own.write(line + '\\n')", Some(POSSIBLE)),
+        ("own.write(line + '\\n')", Some(SILENT)),
         ("body['in_reply_to'] < 3 and print(line, flush=True)", None),
     ];
 
@@ -220,7 +220,7 @@ def send(src, dest, body):
         };
 
         let detail = find_detail(&test(&folder, ECHO).with(1), "workload");
-        let found = [SEEN, POSSIBLE]
+        let found = [SEEN, SILENT]
             .into_iter()
             .find(|text| detail.contains(text));
         assert_eq!(found, expected, "{detail}");

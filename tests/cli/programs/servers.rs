@@ -511,11 +511,7 @@ fn garbage_and_silence_of_a_client_are_named() {
     for (mistake, code, reason) in [
         ("garbles", 1, r#"expected a list as `value`, found "junk""#),
         ("no-code", 3, "expected the field `code` in an error"),
-        (
-            "silent",
-            3,
-            "c0 printed no answer, which may be in a buffer",
-        ),
+        ("silent", 3, "c0 has stopped answering"),
     ] {
         let set = format!("--set servers.client_arguments=['{mistake}']");
         let ended = folder

@@ -50,6 +50,8 @@ pub(crate) struct OpenFile {
     pub(crate) checked_syncs: Cell<u64>,
     /// True if the program has truncated the file to nothing through this descriptor.
     pub(crate) was_emptied: Cell<bool>,
+    /// True if the program has opened the file of assertions for writing.
+    pub(crate) is_sdk_output: Cell<bool>,
     /// The absolute path of a folder.
     pub(crate) name: OnceCell<Vec<u8>>,
 }
@@ -93,6 +95,15 @@ impl Process {
     pub(crate) fn find_open_file(&mut self, descriptor: i32) -> Result<Rc<OpenFile>> {
         self.find_kind(descriptor)?;
         Ok(Rc::clone(&self.descriptors.files[&descriptor]))
+    }
+
+    /// Runtimes write each line to a terminal at once, so a kill loses no assertion. Tools such as
+    /// `jq` would colour their standard streams.
+    pub(crate) fn poses_as_terminal(&self, descriptor: i32) -> bool {
+        const STDERR: i32 = 2;
+
+        let file = self.descriptors.files.get(&descriptor);
+        descriptor > STDERR && file.is_some_and(|file| file.is_sdk_output.get())
     }
 
     /// Returns `None` unless the descriptor has a path.
@@ -144,6 +155,7 @@ impl Process {
             kind,
             checked_syncs: Cell::new(self.node.family.ended_syncs),
             was_emptied: Cell::new(false),
+            is_sdk_output: Cell::new(false),
             name: OnceCell::new(),
         };
         self.descriptors.files.insert(descriptor, Rc::new(file));
@@ -358,6 +370,14 @@ pub(crate) fn fcntl(call: &Call, descriptor: i32, command: i32, argument: Word<'
 pub(crate) fn ioctl(call: &Call, descriptor: i32, command: u32, argument: Word<'_>) -> Result {
     const SIOCOUTQ: u32 = 0x5411;
     const FIONREAD: u32 = 0x541b;
+    /// `TCGETS`, `TCGETS2` and `TIOCGWINSZ`. `isatty` looks only at their result.
+    const TESTS_FOR_TERMINAL: [u32; 3] = [0x5401, 0x802c_542a, 0x5413];
+
+    if TESTS_FOR_TERMINAL.contains(&command)
+        && with(|process| process.poses_as_terminal(descriptor))
+    {
+        return Ok(0);
+    }
 
     match (with(|process| process.find_kind(descriptor))?, command) {
         (Kind::Socket(id), FIONREAD | SIOCOUTQ) => {

@@ -162,9 +162,7 @@ pub(crate) fn demand_room(result: Result) -> Result {
         Err(Errno::NOSPC | Errno::IO | Errno::FBIG | QUOTA_EXCEEDED)
     );
     if is_real && host::is_simulated() {
-        link::refuse(format_args!(
-            "cannot write to the real disk: make room in the folder for temporary files"
-        ));
+        link::refuse_full_disk();
     }
     result
 }

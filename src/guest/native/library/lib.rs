@@ -50,6 +50,7 @@ mod epoll;
 mod exec;
 mod files;
 mod folders;
+mod full_disk;
 mod futex;
 #[allow(unsafe_code)]
 mod go;

@@ -177,6 +177,12 @@ pub(crate) fn refuse(reason: fmt::Arguments<'_>) -> ! {
     kernel::exit_process(EXIT_CODE_OF_REFUSAL)
 }
 
+pub(crate) fn refuse_full_disk() -> ! {
+    refuse(format_args!(
+        "cannot write to the real disk: make room in the folder for temporary files"
+    ))
+}
+
 /// The signal can have interrupted the library, so this function must not allocate.
 pub(crate) fn refuse_foreign_signal() -> ! {
     write_to_simulator(

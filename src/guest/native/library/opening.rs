@@ -16,7 +16,7 @@ use crate::model::scheduler::Interest;
 use crate::paths::{self, Place};
 use crate::state::with;
 use crate::system_files::SystemFile;
-use crate::wire::FileRequest;
+use crate::wire::{FileRequest, OWN_FOLDER, SDK_FILE, SDK_FOLDER};
 use crate::{host, readiness, threads};
 
 const O_EXCL: usize = 0o200;
@@ -107,6 +107,12 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
         file.was_emptied.set(is_emptied);
         if let Some(name) = system_file.and_then(SystemFile::find_name) {
             file.name.get_or_init(|| name);
+        }
+
+        if flags & ACCESS_MODE != 0 && place.path.to_bytes().ends_with(SDK_FILE.as_bytes()) {
+            let output = format!("{OWN_FOLDER}/{SDK_FOLDER}/{SDK_FILE}").into_bytes();
+            file.is_sdk_output
+                .set(process.name_folder(descriptor) == Some(output));
         }
         Ok(descriptor as usize)
     })

@@ -61,6 +61,7 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     /// File systems round their times.
     const MARGIN_SECONDS: i64 = 2;
     const LINK: u32 = 0o120_777;
+    const TERMINAL: u32 = 0o020_644;
     const SYSTEM_DEVICE: u64 = 4;
 
     let mut status = place.find_status(flags)?;
@@ -130,6 +131,9 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
         && flags & kernel::AT_SYMLINK_NOFOLLOW != 0
     {
         status.mode = LINK;
+    }
+    if place.path.is_empty() && with(|process| process.poses_as_terminal(place.folder)) {
+        status.mode = TERMINAL;
     }
 
     status.block_bytes = BLOCK_BYTES;

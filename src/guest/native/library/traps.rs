@@ -10,7 +10,7 @@ use crate::model::clock::ClockKind;
 use crate::model::signals::{FROM_KERNEL, SIGPIPE, SIGSEGV, SIGSYS};
 use crate::signals::SIG_IGN;
 use crate::wire::CODE_OF_SPIN;
-use crate::{delivery, dispatch, go, link, processes, stacks, state, threads, time};
+use crate::{delivery, dispatch, full_disk, go, link, processes, stacks, state, threads, time};
 
 /// SIGILL, SIGTRAP, SIGBUS, SIGFPE and SIGSEGV.
 const FAULTS: [i32; 5] = [4, 5, 7, 8, SIGSEGV];
@@ -66,6 +66,7 @@ unsafe extern "C" fn on_signal(
     if information.code <= 0 && information.code != CODE_OF_SPIN {
         link::refuse_foreign_signal();
     }
+    full_disk::refuse_if_cause(information);
 
     // The program has passed an invalid address, or has no room for the frame of a signal.
     if stacks::contain(context::find_stack_pointer(saved)) {

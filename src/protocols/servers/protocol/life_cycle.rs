@@ -6,16 +6,16 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::sync::Arc;
 
-use super::prepared_disks::find_or_prepare;
+use super::failed_assertions::add_assertions;
+use super::prepared_disks::{Prepared, find_or_prepare};
 use crate::base::keys::Settings;
 use crate::base::{Digest, Seed, SimTime};
-use crate::guest::{DiskImage, ServerConfig};
+use crate::guest::ServerConfig;
 use crate::protocols::program::client::{ClientPool, MaelstromClient};
 use crate::protocols::program::cluster::Cluster;
 use crate::protocols::program::monitor::{ProgramMonitor, ProgramRecords};
-use crate::protocols::program::protocol::create_client_pool;
+use crate::protocols::program::protocol::{create_client_pool, explain_silence};
 use crate::protocols::servers::client::ServerClient;
 use crate::protocols::servers::commands::Command;
 use crate::protocols::servers::deployment::{Conditions, Deployment, Phase};
@@ -32,37 +32,40 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
 
     let preparation = || scenario.isolate_hosts(config.ready_timeout);
     let prepare = || prepare_disks(&preparation(), watcher);
-    let Some(images) = find_or_prepare(scenario, prepare) else {
+    let Some(prepared) = find_or_prepare(scenario, prepare) else {
         let scenario = preparation();
-        let phases = Phases::new(&scenario, Phase::Preparation, Arc::default());
+        let phases = Phases::new(&scenario, Phase::Preparation, Prepared::default());
         let outcome = phases.show(&scenario, SEED_OF_PREPARATION, watcher);
         return Outcome { seed, ..outcome };
     };
 
     let awaits_clients = config.await_ready && scenario.clients.clients > 0;
     if !awaits_clients && config.form.is_empty() {
-        return Phases::new(scenario, Phase::Run, images).show(scenario, seed, watcher);
+        return Phases::new(scenario, Phase::Run, prepared).show(scenario, seed, watcher);
     }
 
     let startup = scenario.without_faults(config.ready_timeout);
-    let phases = Phases::new(scenario, Phase::Startup, Arc::clone(&images));
+    let phases = Phases::new(scenario, Phase::Startup, prepared.clone());
     let Some(outcome) = phases.complete(&startup, seed, watcher) else {
         drop(phases);
-        return Phases::new(scenario, Phase::Startup, images).show(&startup, seed, watcher);
+        return Phases::new(scenario, Phase::Startup, prepared).show(&startup, seed, watcher);
     };
 
     phases.deployment.begin_run(outcome.ended);
     phases.show(scenario, seed, watcher)
 }
 
-fn prepare_disks(scenario: &Scenario, watcher: &mut dyn Watcher) -> Option<Vec<DiskImage>> {
-    let phases = Phases::new(scenario, Phase::Preparation, Arc::default());
+fn prepare_disks(scenario: &Scenario, watcher: &mut dyn Watcher) -> Option<Prepared> {
+    let phases = Phases::new(scenario, Phase::Preparation, Prepared::default());
     phases.complete(scenario, SEED_OF_PREPARATION, watcher)?;
 
     let machines = phases.deployment.machines.iter();
-    machines
-        .map(|machine| machine.borrow().host.as_ref()?.take_image().ok())
-        .collect()
+    let images = machines.map(|machine| machine.borrow().host.as_ref()?.take_image().ok());
+
+    Some(Prepared {
+        images: images.collect::<Option<_>>()?,
+        assertions: phases.deployment.take_assertions(),
+    })
 }
 
 /// What the phases of one run share.
@@ -73,7 +76,7 @@ struct Phases {
 }
 
 impl Phases {
-    fn new(scenario: &Scenario, first: Phase, images: Arc<[DiskImage]>) -> Self {
+    fn new(scenario: &Scenario, first: Phase, prepared: Prepared) -> Self {
         let workload = MaelstromConfig::read(&scenario.protocol_settings);
         let cluster = Cluster::new(workload, scenario.nodes, scenario.clients.clients);
 
@@ -89,8 +92,11 @@ impl Phases {
         let pool = create_client_pool(scenario, workload);
         pool.borrow_mut().awaits_recovery = true;
 
+        let deployment = Deployment::new(conditions, first, prepared.images);
+        deployment.records.borrow_mut().assertions = prepared.assertions;
+
         Phases {
-            deployment: Rc::new(Deployment::new(conditions, first, images)),
+            deployment: Rc::new(deployment),
             cluster: Rc::new(cluster),
             pool,
         }
@@ -114,9 +120,15 @@ impl Phases {
     fn show(self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
         self.deployment.is_shown.set(true);
 
-        self.create_simulation(scenario)
+        let records = Rc::clone(&self.deployment.records);
+
+        let mut outcome = (self.create_simulation(scenario))
             .with_program_report(move || self.create_report())
-            .run(scenario, seed, watcher)
+            .run(scenario, seed, watcher);
+
+        add_assertions(&records.borrow().assertions, &mut outcome);
+        explain_silence(None, &mut outcome);
+        outcome
     }
 
     fn create_simulation(
@@ -146,15 +158,25 @@ impl Phases {
 
     fn create_report(&self) -> ProgramReport {
         let deployment = &self.deployment;
-        let clients = std::mem::take(&mut self.pool.borrow_mut().account);
+        let mut clients = std::mem::take(&mut self.pool.borrow_mut().account);
+        clients.silence = self.cluster.find_silence();
+
+        let mut assertions = deployment.take_assertions();
         let ProgramRecords {
             logs,
             client_logs,
-            refusal,
-            reached_limit,
-            assertions,
+            mut refusal,
+            mut reached_limit,
+            is_phase_complete,
             ..
         } = deployment.records.take();
+
+        // A program often ends after its assertion has failed, and a refused run would not be judged.
+        if let Some(first) = assertions.failures.first() {
+            reached_limit = reached_limit.or(refusal.take());
+            assertions.failure = is_phase_complete.then(|| first.clone());
+        }
+        deployment.records.borrow_mut().assertions = assertions.clone();
 
         ProgramReport::new(clients, deployment.segments.get(), logs, refusal)
             .with_servers(deployment.take_account(), client_logs)

@@ -1,5 +1,6 @@
 //! Adds real servers to the list of protocols.
 
+mod failed_assertions;
 mod life_cycle;
 mod prepared_disks;
 

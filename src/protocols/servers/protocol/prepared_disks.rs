@@ -9,36 +9,45 @@ use crate::base::NodeId;
 use crate::guest::{DiskImage, ServerConfig};
 use crate::protocols::servers::templates::HostPlan;
 use crate::scenario::Scenario;
+use crate::workload::AssertionAccount;
 
 /// A search can draw many `variables`. The disks that were used least recently then make room.
 const MAX_BYTES: u64 = 1 << 30;
 
-/// Returns one image for each node, or none without `prepare`. Returns `None` if `prepare` fails.
+#[derive(Clone, Default)]
+pub(super) struct Prepared {
+    /// One for each node, or none without `prepare`.
+    pub(super) images: Arc<[DiskImage]>,
+    /// They count in each run.
+    pub(super) assertions: AssertionAccount,
+}
+
+/// Returns `None` if `prepare` fails.
 pub(super) fn find_or_prepare(
     scenario: &Scenario,
-    prepare: impl FnOnce() -> Option<Vec<DiskImage>>,
-) -> Option<Arc<[DiskImage]>> {
-    static KNOWN: Mutex<VecDeque<(String, Arc<[DiskImage]>)>> = Mutex::new(VecDeque::new());
+    prepare: impl FnOnce() -> Option<Prepared>,
+) -> Option<Prepared> {
+    static KNOWN: Mutex<VecDeque<(String, Prepared)>> = Mutex::new(VecDeque::new());
 
     let Some(key) = describe_inputs(scenario) else {
-        return Some(Arc::default());
+        return Some(Prepared::default());
     };
 
     // Other threads wait, because they usually need the same disks.
     let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
     let place = known.iter().position(|(other, _)| *other == key);
-    let images = match place.and_then(|place| known.remove(place)) {
-        Some((_, images)) => images,
-        None => prepare()?.into(),
+    let prepared = match place.and_then(|place| known.remove(place)) {
+        Some((_, prepared)) => prepared,
+        None => prepare()?,
     };
 
     let mut bytes = 0;
-    known.retain(|(_, images)| {
-        bytes += images.iter().map(DiskImage::count_bytes).sum::<u64>();
+    known.retain(|(_, other)| {
+        bytes += other.images.iter().map(DiskImage::count_bytes).sum::<u64>();
         bytes <= MAX_BYTES
     });
-    known.push_front((key, Arc::clone(&images)));
-    Some(images)
+    known.push_front((key, prepared.clone()));
+    Some(prepared)
 }
 
 /// Returns all that the preparation depends on, or `None` if no host has anything to prepare.
