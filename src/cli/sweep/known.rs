@@ -10,6 +10,7 @@ use crate::report::summary_line::format_violation_reason;
 use crate::run::{Cause, Outcome};
 use crate::scenario::find_similar_name;
 use crate::sweep::{Ending, Record};
+use crate::workload::FailedAssertion;
 
 #[derive(Default)]
 pub(in crate::cli) struct KnownFailures {
@@ -68,7 +69,7 @@ impl KnownFailures {
 
         // The check of assertions names only the first one that has failed.
         let counters = outcome.protocol_counters.iter();
-        for message in counters.filter_map(|(name, _)| name.strip_prefix("failed-assertion:")) {
+        for message in counters.filter_map(|(name, _)| FailedAssertion::of_counter(name)) {
             let kind = Cause::new(ASSERTIONS.name, message).name_failure_kind();
 
             if !self.includes_kind(&kind) {

@@ -132,6 +132,16 @@ fn exit_after_an_assertion_does_not_hide_it() {
 }
 
 #[test]
+fn known_assertion_does_not_hide_a_new_one() {
+    let script = "for name in first second; do sleep 0.1; ./assert always $name true true false; done; sleep 9";
+    let folder = create_host(script, "", "");
+    let sweep = "sweep test.toml --seeds 0..1 --allow-known --known assertions/first";
+
+    let text = folder.atropos(sweep).with(1);
+    assert!(text.out.contains("assertions/second"), "{text:#?}");
+}
+
+#[test]
 fn first_failure_does_not_hide_the_others() {
     let script = "./assert sometimes rare true false false
         for name in first first second; do sleep 0.1; ./assert always $name true true false; done; sleep 9";
