@@ -718,7 +718,7 @@ mod tests {
                 above,
                 Some(create_confidence_interval(1.004, 1.0035, 1.0045))
             ),
-            "a ran 1.0040 ± 0.0005 times faster than b"
+            "a and b are nearly level (a leads by 0.40 ± 0.05 %)"
         );
         assert_eq!(
             text(above, Some(create_confidence_interval(1.2, 1.14, 1.41))),

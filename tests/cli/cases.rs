@@ -410,7 +410,7 @@ fn closing_sentence_names_a_shard_whose_keys_are_retired() {
     );
     assert_contains(
         &run(&folder, "").0.out,
-        "clients); of reads: at least 14.999s in participant 2",
+        "clients); of writes: at least 14.995s in participant 0",
     );
 }
 

@@ -5,7 +5,7 @@ use atropos::check::Verdict;
 use atropos::registry;
 use atropos::run::Outcome;
 
-use crate::real_servers::{find_longest_outage, median};
+use crate::real_servers::{find_longest_gap, find_longest_outage, median};
 use crate::support::{parallel, shipped};
 
 pub(super) fn sweep(text: &str, seeds: u64) -> Vec<Outcome> {
@@ -47,8 +47,8 @@ fn each_protocol_survives_random_exits() {
     }
 }
 
-/// Returns the median outage in seconds, after each fault of the leader.
-fn measure_outages<const N: usize>(settings: &str, kinds: [&str; N]) -> [f64; N] {
+/// Returns the median of `measure`, after each fault of the leader.
+fn measure_exits(settings: &str, kinds: [&str; 2], measure: fn(&Outcome) -> f64) -> [f64; 2] {
     kinds.map(|kind| {
         let text = format!(
             "{settings}\nduration = '40s'\nnetwork.latency = '1ms'\ndisk.sync = '1ms'\n\
@@ -57,7 +57,7 @@ fn measure_outages<const N: usize>(settings: &str, kinds: [&str; N]) -> [f64; N]
         let outcomes = sweep(&text, 5);
 
         assert_all_valid(&text, &outcomes);
-        median(outcomes.iter().map(find_longest_outage))
+        median(outcomes.iter().map(measure))
     })
 }
 
@@ -74,7 +74,7 @@ fn shutdown_shortens_the_outage_of_a_failover() {
             6.0,
         ),
     ] {
-        let [killed, stopped] = measure_outages(settings, ["kill", "shutdown"]);
+        let [killed, stopped] = measure_exits(settings, ["kill", "shutdown"], find_longest_outage);
 
         assert!(killed > min_timeout, "{settings}: {killed}");
         assert!(stopped < 0.5, "{settings}: {stopped}");
@@ -84,7 +84,7 @@ fn shutdown_shortens_the_outage_of_a_failover() {
 #[test]
 fn shutdown_of_zookeeper_is_a_kill_after_the_exit_delay() {
     let settings = "extends = 'profile/zookeeper.toml'\nzookeeper = { exit_delay = '3s', reconnect_pause = '1ms' }";
-    let [killed, stopped] = measure_outages(settings, ["kill", "shutdown"]);
+    let [killed, stopped] = measure_exits(settings, ["kill", "shutdown"], find_longest_outage);
 
     assert!(killed < 1.0, "{killed}");
     assert!((stopped - killed - 3.0).abs() < 0.2, "{killed}, {stopped}");
@@ -95,7 +95,9 @@ fn client_leaves_a_killed_node_without_its_retry() {
     for protocol in ["raft", "multi-paxos"] {
         let settings =
             format!("protocol = '{protocol}'\nclients.retry = '1.5s'\nclients.timeout = '9s'");
-        let [crashed, killed] = measure_outages(&settings, ["crash", "kill"]);
+
+        // A client that waits for its retry sends nothing, so this time is no outage.
+        let [crashed, killed] = measure_exits(&settings, ["crash", "kill"], find_longest_gap);
 
         assert!(crashed >= 1.5, "{protocol}: {crashed}");
         assert!(killed < 0.8, "{protocol}: {killed}");

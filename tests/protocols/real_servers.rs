@@ -65,7 +65,7 @@ pub(super) fn measure_latencies(scenario: &Scenario) -> Vec<f64> {
 }
 
 /// Returns the longest time between two acknowledgements after 5 s, in seconds.
-fn find_longest_gap(outcome: &Outcome) -> f64 {
+pub(super) fn find_longest_gap(outcome: &Outcome) -> f64 {
     let start = SimTime::ZERO + SimDuration::from_secs(5);
     let events = outcome.history.events.iter();
     let acknowledged = events.filter(|event| event.kind == Kind::Ok);
