@@ -14,7 +14,7 @@ use super::node::NodeState;
 use super::observer::Observer;
 use super::pins::DrawPurpose;
 use super::queue::Entry;
-use super::slab::{EmptySlot, Slab};
+use super::slab::{EmptySlot, Slab, UsedSlot};
 use super::timers::PoppedTimer;
 use crate::base::{Address, ClientId, LinkId, NodeId, SimDuration, SimTime, cold_path};
 use crate::faults::MessageEffect;
@@ -151,49 +151,9 @@ impl<P: Process> EngineState<P> {
             && self.nodes.iter().all(is_running)
     }
 
-    /// Returns true if the node can handle an event at once.
     #[inline(always)]
     pub(super) fn is_node_idle(&self, node: NodeId) -> bool {
-        let flags = &self.nodes[node.index()].flags;
-        !(flags.is_down | flags.may_be_busy)
-    }
-
-    /// Returns true if no fault concerns the message of `entry`, which arrives on `link`.
-    #[inline(always)]
-    pub(super) fn can_message_arrive(&self, link: LinkId, entry: Entry) -> bool {
-        self.env.all_node_links_open || self.can_arrive_despite_faults(link, entry)
-    }
-
-    /// Like `can_message_arrive`, for a request or a response.
-    #[inline(always)]
-    pub(super) fn can_client_message_arrive(&self, link: LinkId, entry: Entry) -> bool {
-        self.env.all_client_links_open || self.can_arrive_despite_faults(link, entry)
-    }
-
-    #[inline(always)]
-    fn can_arrive_despite_faults(&self, link: LinkId, entry: Entry) -> bool {
-        if self.env.has_holds {
-            self.can_arrive_despite_holds(link, entry.slot, entry.sequence)
-        } else {
-            self.env.is_link_open(link)
-        }
-    }
-
-    #[inline(never)]
-    fn can_arrive_despite_holds(&self, link: LinkId, slot: u32, sequence: u64) -> bool {
-        let kind = self.events.get(slot).kind();
-        self.env.held.ignores(link, kind, slot, sequence) && self.env.is_link_open(link)
-    }
-
-    /// `event` equals the event of `entry`. The caller knows its kind, which saves a second dispatch.
-    #[inline(always)]
-    pub(super) fn begin_event_without_payload(&mut self, entry: Entry, event: Event<P>) {
-        // The event owns no memory, but the compiler would call the destructor of all kinds.
-        let event = ManuallyDrop::new(event);
-
-        event.add_to_digest(entry.time, &mut self.env.digest);
-        self.env.count_event(entry.time);
-        self.events.forget(entry.slot);
+        self.nodes[node.index()].flags.is_idle()
     }
 
     /// Removes or postpones the entry of a timer that is not due, and thus no event.
@@ -636,6 +596,72 @@ impl<P: Process> EngineState<P> {
         );
 
         self.env.counters.syncs_slowed += slowed;
+    }
+}
+
+// These steps of the fast paths leave the slab to their caller, which holds the slot of the event.
+impl Environment {
+    /// Returns true if no fault concerns the message of `entry`, which arrives on `link`.
+    #[inline(always)]
+    pub(super) fn can_message_arrive<P: Process>(
+        &self,
+        link: LinkId,
+        entry: Entry,
+        event: &Event<P>,
+    ) -> bool {
+        self.all_node_links_open || self.can_arrive_despite_faults(link, entry, event)
+    }
+
+    /// Like `can_message_arrive`, for a request or a response.
+    #[inline(always)]
+    pub(super) fn can_client_message_arrive<P: Process>(
+        &self,
+        link: LinkId,
+        entry: Entry,
+        event: &Event<P>,
+    ) -> bool {
+        self.all_client_links_open || self.can_arrive_despite_faults(link, entry, event)
+    }
+
+    #[inline(always)]
+    fn can_arrive_despite_faults<P: Process>(
+        &self,
+        link: LinkId,
+        entry: Entry,
+        event: &Event<P>,
+    ) -> bool {
+        if self.has_holds {
+            self.can_arrive_despite_holds(link, entry.slot, entry.sequence, event)
+        } else {
+            self.is_link_open(link)
+        }
+    }
+
+    #[inline(never)]
+    fn can_arrive_despite_holds<P: Process>(
+        &self,
+        link: LinkId,
+        slot: u32,
+        sequence: u64,
+        event: &Event<P>,
+    ) -> bool {
+        self.held.ignores(link, event.kind(), slot, sequence) && self.is_link_open(link)
+    }
+
+    /// `event` equals the event in `slot`. The caller knows its kind, which saves a second dispatch.
+    #[inline(always)]
+    pub(super) fn begin_event_without_payload<P: Process>(
+        &mut self,
+        at: SimTime,
+        slot: UsedSlot<'_, Event<P>>,
+        event: Event<P>,
+    ) {
+        // The event owns no memory, but the compiler would call the destructor of all kinds.
+        let event = ManuallyDrop::new(event);
+
+        slot.forget();
+        event.add_to_digest(at, &mut self.digest);
+        self.count_event(at);
     }
 }
 

@@ -127,7 +127,12 @@ pub(super) struct CorruptedMessage {
 }
 
 #[inline(always)]
-fn add_message_to_digest(digest: &mut Digest, at: SimTime, link: LinkId, message: &impl Hash) {
+pub(super) fn add_message_to_digest(
+    digest: &mut Digest,
+    at: SimTime,
+    link: LinkId,
+    message: &impl Hash,
+) {
     add_time_and_kind_to_digest(digest, at, 1, link.as_packed_integer());
     message.hash(digest);
 }
@@ -221,7 +226,7 @@ impl<P: Process> Event<P> {
         }
     }
 
-    /// Adds a message, request or response to the digest, and shows it to the observer.
+    /// Adds a request or a response to the digest, and shows it to the observer.
     #[inline(always)]
     pub(super) fn report_arrival(
         &self,

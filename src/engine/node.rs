@@ -39,6 +39,14 @@ pub(super) struct NodeFlags {
     pub(super) is_watched: bool,
 }
 
+impl NodeFlags {
+    /// Returns true if the node can handle an event at once.
+    #[inline(always)]
+    pub(super) fn is_idle(&self) -> bool {
+        !(self.is_down | self.may_be_busy)
+    }
+}
+
 impl<P: Process> NodeState<P> {
     /// Both are 0 if the writes need no sync.
     pub(super) fn count_writes_and_held_outputs(&self) -> (u64, usize) {

@@ -111,27 +111,57 @@ impl<T> Slab<T> {
             .unwrap_or_else(|| report_empty_slot(slot))
     }
 
-    /// Frees the slot of a value that owns no memory, and thus needs no destructor.
+    /// Panics if the slot does not exist.
+    #[inline(always)]
+    pub(super) fn find_used_slot(&mut self, number: u32) -> UsedSlot<'_, T> {
+        UsedSlot {
+            number,
+            slot: &mut self.slots[number as usize],
+            first_free: &mut self.first_free,
+        }
+    }
+
     #[inline(always)]
     pub(super) fn forget(&mut self, slot: u32) {
-        self.take_part(slot, std::mem::forget);
+        self.find_used_slot(slot).forget();
     }
 
     #[inline(always)]
     pub(super) fn take(&mut self, slot: u32) -> T {
-        self.take_part(slot, |value| value)
+        self.find_used_slot(slot).take_part(|value| value)
+    }
+}
+
+/// Lets the event loop read a value and then take it, with one look-up.
+pub(super) struct UsedSlot<'a, T> {
+    number: u32,
+    slot: &'a mut Slot<T>,
+    first_free: &'a mut u32,
+}
+
+impl<T> UsedSlot<'_, T> {
+    /// Panics if the slot is empty.
+    #[inline(always)]
+    pub(super) fn value(&self) -> &T {
+        let value = self.slot.value.as_ref();
+        value.unwrap_or_else(|| report_empty_slot(self.number))
+    }
+
+    /// Frees the slot of a value that owns no memory, and thus needs no destructor.
+    #[inline(always)]
+    pub(super) fn forget(self) {
+        self.take_part(std::mem::forget);
     }
 
     /// Frees the slot, and returns what `select` takes from its value.
     #[inline(always)]
-    pub(super) fn take_part<U>(&mut self, slot: u32, select: impl FnOnce(T) -> U) -> U {
-        let stored = &mut self.slots[slot as usize];
-        let Some(value) = stored.value.take() else {
-            report_empty_slot(slot)
+    pub(super) fn take_part<U>(self, select: impl FnOnce(T) -> U) -> U {
+        let Some(value) = self.slot.value.take() else {
+            report_empty_slot(self.number)
         };
         let part = select(value);
 
-        stored.next_free = std::mem::replace(&mut self.first_free, slot);
+        self.slot.next_free = std::mem::replace(self.first_free, self.number);
         part
     }
 }

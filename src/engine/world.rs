@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::config::{EnvironmentConfig, WorldConfig, check_config};
 use super::core::EngineState;
 use super::counters::{Counters, increase_counter};
-use super::event::{Event, FaultEvent};
+use super::event::{Event, FaultEvent, add_message_to_digest};
 use super::handler_calls::RunningHandler;
 use super::host::{ClientOutputHandler, NodeOutputHandler};
 use super::injections::InjectionLog;
@@ -433,18 +433,31 @@ impl<P: Process, C: Client<P>> World<P, C> {
         observer: &mut O,
     ) -> bool {
         let core = &mut self.core;
-        let event = core.events.get(entry.slot);
+        let slot = core.events.find_used_slot(entry.slot);
+        let event = slot.value();
         match *event {
-            Event::Message { from, to, .. }
-                if FAST
-                    && core.is_node_idle(to)
-                    && core.can_message_arrive(LinkId::new(from, to), entry) =>
+            Event::Message {
+                from,
+                to,
+                ref message,
+            } if FAST
+                && core
+                    .env
+                    .can_message_arrive(LinkId::new(from, to), entry, event)
+                && core.nodes[to.index()].flags.is_idle() =>
             {
-                event.report_arrival(entry.time, &mut core.env.digest, observer);
+                // `report_arrival` would read the kind of this most frequent event again.
+                add_message_to_digest(
+                    &mut core.env.digest,
+                    entry.time,
+                    LinkId::new(from, to),
+                    message,
+                );
+                observer.on_happening(entry.time, &Happening::Message { from, to, message });
                 core.env.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
-                let message = core.events.take_part(entry.slot, Event::into_message);
+                let message = slot.take_part(Event::into_message);
                 let mut host = NodeOutputHandler {
                     core,
                     observer,
@@ -459,14 +472,18 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::Request { client, to, id, .. }
                 if FAST
-                    && core.is_node_idle(to)
-                    && core.can_client_message_arrive(LinkId::new(client, to), entry) =>
+                    && core.env.can_client_message_arrive(
+                        LinkId::new(client, to),
+                        entry,
+                        event,
+                    )
+                    && core.nodes[to.index()].flags.is_idle() =>
             {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
 
                 let process = self.processes[to.index()].as_mut().expect("the node is up");
-                let request = core.events.take_part(entry.slot, Event::into_request);
+                let request = slot.take_part(Event::into_request);
                 let mut host = NodeOutputHandler {
                     core,
                     observer,
@@ -481,12 +498,16 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::Response {
                 from, client, id, ..
-            } if FAST && core.can_client_message_arrive(LinkId::new(from, client), entry) => {
+            } if FAST
+                && core
+                    .env
+                    .can_client_message_arrive(LinkId::new(from, client), entry, event) =>
+            {
                 event.report_arrival(entry.time, &mut core.env.digest, observer);
                 core.env.count_delivery(entry.time);
 
                 let receiver = &mut self.clients[client.index()];
-                let response = core.events.take_part(entry.slot, Event::into_response);
+                let response = slot.take_part(Event::into_response);
                 let mut host = ClientOutputHandler {
                     core,
                     observer,
@@ -499,10 +520,14 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 receiver.on_response(from, id, response, &mut host);
             }
             Event::Timer { node, index } => {
-                let is_idle = core.is_node_idle(node);
+                let is_idle = core.nodes[node.index()].flags.is_idle();
                 let timers = core.nodes[node.index()].timers.get_or_init();
                 if is_idle && let Some(timer) = timers.fire(index, entry.sequence) {
-                    core.begin_event_without_payload(entry, Event::Timer { node, index });
+                    core.env.begin_event_without_payload(
+                        entry.time,
+                        slot,
+                        Event::Timer { node, index },
+                    );
                     self.handle_timer(node, timer, observer);
                     return true;
                 }
@@ -515,7 +540,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
                 }
 
                 cold_path();
-                core.begin_event_without_payload(entry, Event::Timer { node, index });
+                core.env.begin_event_without_payload(
+                    entry.time,
+                    slot,
+                    Event::Timer { node, index },
+                );
                 self.deliver_through_inbox(node, InboxItem::Timer { index, sequence }, observer);
             }
             Event::ClientTimer { client, index } => {
@@ -526,7 +555,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     return false;
                 };
 
-                core.begin_event_without_payload(entry, Event::ClientTimer { client, index });
+                core.env.begin_event_without_payload(
+                    entry.time,
+                    slot,
+                    Event::ClientTimer { client, index },
+                );
                 self.handle_client_timer(client, timer, observer);
             }
             Event::SyncEnd {
@@ -539,7 +572,8 @@ impl<P: Process, C: Client<P>> World<P, C> {
                     journal,
                     incarnation,
                 };
-                core.begin_event_without_payload(entry, event);
+                core.env
+                    .begin_event_without_payload(entry.time, slot, event);
 
                 if core.nodes[node.index()].is_incarnation_running(incarnation) {
                     self.handle_disk_sync_end(node, journal, observer);
@@ -1018,6 +1052,12 @@ impl<P: Process, C> World<P, C> {
     #[inline(always)]
     fn finish_node_event<O: Observer<P>>(&mut self, node: NodeId, observer: &mut O) {
         let flags = self.core.nodes[node.index()].flags;
+
+        // Most events need none of the steps, and one branch is cheaper than three.
+        if !(flags.has_unsynced_writes | flags.has_instant_writes | flags.is_watched) {
+            return;
+        }
+
         if flags.has_unsynced_writes {
             self.core.start_disk_syncs(node);
         } else if flags.has_instant_writes {

@@ -16,7 +16,8 @@ macro_rules! payload_sizes {
         impl<$($generics)*> $crate::process::Payload for $Type {
             const KINDS: &'static [&'static str] = &[$($kind,)? $($(stringify!($Variant),)+)+];
 
-            #[inline]
+            // Each message and record passes through it, and most arms are constants.
+            #[inline(always)]
             fn size(&self) -> u32 {
                 match self {
                     $($($Enum::$Variant { $(0: $first,)? $($($field,)+)? .. })|+ => $size,)+

@@ -70,8 +70,10 @@ impl EventQueue {
     #[inline(always)]
     pub(super) fn take_sequence_number(&mut self) -> u64 {
         let sequence = self.next_sequence;
+
+        // The number grows by 1, so the test of one bit suffices.
         assert!(
-            sequence < 1 << SEQUENCE_BITS,
+            sequence & 1 << SEQUENCE_BITS == 0,
             "more than 2^40 events in one run"
         );
         self.next_sequence = sequence.wrapping_add(1);
