@@ -129,7 +129,9 @@ def main():
     stalls = measure_all(LIVENESS_BUGS, program)
     rows = failures + stalls
 
-    writer = csv.DictWriter(sys.stdout, rows[0], lineterminator="\n")
+    # Only the times depend on the machine. The summary has them.
+    columns = [column for column in rows[0] if not column.endswith("_seconds")]
+    writer = csv.DictWriter(sys.stdout, columns, extrasaction="ignore", lineterminator="\n")
     writer.writeheader()
     writer.writerows(rows)
 
