@@ -1,9 +1,10 @@
 //! The search: replaces swarm testing in a scenario with the random faults and settings of one seed.
 //!
-//! A seed takes these steps, in every version and for models and real servers alike:
+//! A seed takes these steps, for models and real servers alike:
 //!
 //! 1. [`unfold`] selects its variant.
-//! 2. `seed` draws its keys from their declarations (`draws`), and keeps the faults that they tolerate.
+//! 2. From version 3 on, `seed` draws its keys from their declarations (`draws`), and keeps the faults that
+//!    they tolerate.
 //! 3. `plan` decides its theme, its pace and its kinds of fault.
 //! 4. `seed` draws the values into tables like those of a file:
 //!    * `conditions` has latencies, clients and clocks, and `variations` the listed keys of a protocol.
