@@ -143,13 +143,14 @@ impl SdkOutput {
         own: &OwnFolder,
         wake: SimTime,
     ) {
-        let writers = self.writers.extract_if(.., |(own, _), _| *own == program);
-        let lines = Vec::from_iter(writers.map(|(_, line)| line));
+        let writers = std::mem::take(&mut self.writers).into_iter();
+        let (lines, others) = writers.partition(|((writer, _), _)| *writer == program);
+        self.writers = others;
         if lines.is_empty() {
             return;
         }
 
-        for line in lines {
+        for line in lines.into_values() {
             let text = String::from_utf8_lossy(line.bytes.trim_ascii());
             if !text.is_empty() && wake > line.last_write + MAX_PAUSE_IN_LINE {
                 self.unread

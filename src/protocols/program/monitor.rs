@@ -253,7 +253,7 @@ impl Monitor<Observation> for ProgramMonitor {
         match event {
             Observation::Stderr(text) => self.keep_line(at, node, text),
             Observation::Remark(text) | Observation::Assertion(text) => {
-                self.keep_remark(at, node, text)
+                self.keep_remark(at, node, text);
             }
             Observation::Damage(damage) => self.keep_damage(at, node, damage),
             Observation::State(_) | Observation::Reported(_) | Observation::Leads(None) => {}

@@ -14,7 +14,7 @@ pub(super) fn add_assertions(account: &AssertionAccount, outcome: &mut Outcome) 
     let own = (outcome.checks.iter()).position(|check| check.name == ASSERTIONS.name);
     match (own, &account.unreadable) {
         (Some(own), _) if !account.failures.is_empty() => {
-            add_failures(&account.failures, own, outcome)
+            add_failures(&account.failures, own, outcome);
         }
         (None, Some(why)) => withhold_verdict(why, outcome),
         _ => {}

@@ -144,8 +144,12 @@ impl Server {
         self.last_request = Instant::now();
         self.requests += 1;
 
-        let is_due = self.requests % PERIOD == 0 || self.switch == "refuses-all";
-        if is_due { self.switch.clone() } else { String::new() }
+        let is_due = self.requests.is_multiple_of(PERIOD) || self.switch == "refuses-all";
+        if is_due {
+            self.switch.clone()
+        } else {
+            String::new()
+        }
     }
 
     fn answer(&mut self, request: &str) -> String {
@@ -274,10 +278,14 @@ impl Server {
         }
 
         let time = Instant::now();
-        let mut entry = Entry { position, changes, time };
+        let mut entry = Entry {
+            position,
+            changes,
+            time,
+        };
         self.log.push(entry.clone());
         self.writes += 1;
-        if self.writes % PERIOD != 0 {
+        if !self.writes.is_multiple_of(PERIOD) {
             return position;
         }
 
@@ -396,7 +404,10 @@ fn run_test() {
     let element = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_nanos() as i64;
     let connection = &mut None;
 
-    let added = call(connection, &format!(r#"{{"type": "add", "element": {element}}}"#));
+    let added = call(
+        connection,
+        &format!(r#"{{"type": "add", "element": {element}}}"#),
+    );
     let read = call(connection, r#"{"type": "read"}"#);
     if added.contains("add_ok") && read.contains("read_ok") {
         assert!(list_numbers(&read).contains(&element), "{element} is lost");
