@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::accesses::{KeyAccesses, ThinAirRead, find_read_value};
+use super::accesses::{KeyAccesses, NONE, ThinAirRead, find_read_value};
 use super::graph::{Edge, EdgeReason, find_causal_path};
 use super::sessions::OrderConstraints;
 use super::{Level, LevelResult, LevelViolation};
@@ -112,11 +112,14 @@ impl KeyAccesses<'_> {
         let value = self.describe_value_and_key(read);
         let story =
             format!("{process} read {value}, but the write of this value depends on the read");
-        LevelViolation::new(
+        let violation = LevelViolation::new(
             story,
             self.find_writing_operation(read),
             self[read].operation as usize,
-        )
+        );
+
+        let path = find_causal_path(self, read, self.find_write(read));
+        violation.add_operations(self.list_operations(path))
     }
 
     fn explain_ordering_cycle(
@@ -160,9 +163,13 @@ impl KeyAccesses<'_> {
         mut edges: Vec<Edge>,
         forced: ListForcedOrders<'_>,
     ) -> LevelViolation {
-        edges.retain(|edge| matches!(edge.reason, EdgeReason::CausalPast(_)));
-        let max_edges = edges.len() + MAX_FORCED_ORDERS;
         let mut accesses = Vec::new();
+        for edge in edges.extract_if(.., |edge| !matches!(edge.reason, EdgeReason::CausalPast(_))) {
+            accesses.extend([edge.from, edge.to, edge.proof]);
+            accesses.extend(self.list_connecting_reads(&edge));
+        }
+
+        let max_edges = edges.len() + MAX_FORCED_ORDERS;
 
         let mut next = 0;
         while let Some(&edge) = edges.get(next) {
@@ -195,12 +202,52 @@ impl KeyAccesses<'_> {
             }
         }
 
+        violation.add_operations(self.list_operations(accesses))
+    }
+
+    /// Returns the reads by which the session of `proof` has seen the version `from`, in causal order.
+    fn list_connecting_reads(&self, edge: &Edge) -> Vec<u32> {
+        let proof = self[edge.proof];
+        let earlier = &self.sessions[proof.session as usize][..proof.position as usize];
+        let mut earlier_reads = earlier
+            .iter()
+            .copied()
+            .filter(|access| self[*access].is_read);
+
+        let reads_version =
+            |access: &u32| self[*access].is_read && self.find_write(*access) == edge.from;
+
+        match edge.reason {
+            EdgeReason::ReadThenRead => Vec::from_iter(earlier_reads.rfind(reads_version)),
+            EdgeReason::ReadAfterLaterWrite(writer) => {
+                let reads_later_write = |read: &u32| {
+                    let write = self.find_write(*read);
+                    write != NONE && write > edge.from && self[write].session == writer
+                };
+                let later = earlier_reads.clone().rfind(reads_later_write);
+                Vec::from_iter(later.or_else(|| earlier_reads.rfind(reads_version)))
+            }
+            EdgeReason::ReadAfterDependentWrite(reader)
+            | EdgeReason::WriteAfterDependentWrite(reader) => {
+                let mut of_reader = self.sessions[reader as usize].iter().copied();
+                let (Some(first), Some(&last)) = (of_reader.find(reads_version), earlier.last())
+                else {
+                    return Vec::new();
+                };
+                [vec![first], find_causal_path(self, first, last)].concat()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Each read brings the write of its value.
+    fn list_operations(&self, accesses: Vec<u32>) -> BTreeSet<usize> {
         let mut operations = BTreeSet::new();
         for access in accesses {
             operations.insert(self[access].operation as usize);
             operations.extend(self.find_writing_operation(access));
         }
-        violation.add_operations(operations)
+        operations
     }
 
     fn describe_path(&self, edge: &Edge, orders: &[Edge]) -> String {
@@ -262,20 +309,36 @@ impl KeyAccesses<'_> {
 
         let first_verb = verb(edge.from);
         let last_verb = verb(edge.proof);
-        let had_seen = format!("{process} {last_verb} {to} after it had seen a write that");
+        let had_read = |read: Option<u32>| {
+            let value = read.map_or("a value".to_owned(), |read| {
+                self.describe_value_and_key(read)
+            });
+            format!("{process} {last_verb} {to} after it had read {value}")
+        };
+        let last_read = self.list_connecting_reads(edge).pop();
         let of = |session: u32| self.describe_process_of_access(self.sessions[session as usize][0]);
 
         match edge.reason {
             EdgeReason::WriteThenWrite => format!("{process} wrote {from} before {to}"),
             EdgeReason::ReadThenWrite => format!("{process} read {from} before it wrote {to}"),
             EdgeReason::WriteThenRead => format!("{process} read {to} after it had written {from}"),
-            EdgeReason::ReadThenRead => format!("{process} read {to} after it had read {from}"),
-            EdgeReason::ReadAfterLaterWrite(other) => {
-                format!("{had_seen} {} issued after {from}", of(other))
+            EdgeReason::ReadAfterLaterWrite(other)
+                if last_read.is_none_or(|read| self.find_write(read) != edge.from) =>
+            {
+                format!(
+                    "{}, which {} wrote after {from}",
+                    had_read(last_read),
+                    of(other)
+                )
             }
+            EdgeReason::ReadThenRead | EdgeReason::ReadAfterLaterWrite(_) => had_read(last_read),
             EdgeReason::ReadAfterDependentWrite(other)
             | EdgeReason::WriteAfterDependentWrite(other) => {
-                format!("{had_seen} depends on a read of {from} by {}", of(other))
+                format!(
+                    "{}, whose write depends on a read of {from} by {}",
+                    had_read(last_read),
+                    of(other)
+                )
             }
             EdgeReason::CausalPast(other) => {
                 format!(

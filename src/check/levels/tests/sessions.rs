@@ -65,6 +65,77 @@ struct GeneratedAccess {
     version: usize,
 }
 
+fn check_one_level(text: &str, level: Level) -> LevelResult {
+    parse_and_check_accesses(text, |accesses| {
+        assert_eq!(accesses.thin_air_reads, [], "{text}");
+
+        let order = CausalOrder::new(accesses);
+        let checker = SessionGuaranteeChecker {
+            accesses,
+            order: &order,
+            own: &SessionConstraints::new(accesses, &order),
+            limits: SearchLimits::NONE,
+        };
+        checker.check_level(level).unwrap()
+    })
+}
+
+#[test]
+fn explanation_names_the_read_that_connects_two_sessions() {
+    for (level, text, operations, story) in [
+        (
+            Level::MonotonicReads,
+            "0: wx1 wy1 | 1: rx1 ry1 rxnil",
+            &[0, 2, 4][..],
+            r#"after it had read 1 of key "x""#,
+        ),
+        (
+            Level::MonotonicWrites,
+            "0: wx1 wy2 wz3 | 1: ry2 rxnil",
+            &[0, 1, 3, 4],
+            r#"after it had read 2 of key "y", which process 0 wrote after 1 of key "x""#,
+        ),
+        (
+            Level::WritesFollowReads,
+            "0: wx1 wq4 | 1: rx1 wy2 | 2: ry2 wz3 | 3: rz3 rq4 rxnil",
+            &[0, 2, 3, 4, 5, 6, 8],
+            r#"read 3 of key "z", whose write depends on a read of 1 of key "x" by process 1"#,
+        ),
+    ] {
+        let example = &check_one_level(text, level).examples[0];
+
+        assert_eq!(example.operations, operations, "{level}");
+        assert!(example.story.contains(story), "{}", example.story);
+    }
+}
+
+#[test]
+fn listed_operations_alone_violate_the_guarantee() {
+    let mut g = Gen::from_size_and_seed(100, 5);
+    let drawn = (0..1_500).map(|_| SmallRegisterHistory::arbitrary(&mut g));
+    let chains = CHAINS_OF_READS.map(SmallRegisterHistory::parse);
+
+    let levels = [&Level::GUARANTEES[..], &[Level::CausalConvergent]].concat();
+    let mut examples = vec![0; levels.len()];
+
+    for text in drawn.chain(chains).map(|one| one.format_history()) {
+        let operations: Vec<&str> = text.split(" | ").collect();
+
+        for (count, &level) in examples.iter_mut().zip(&levels) {
+            for mut example in check_one_level(&text, level).examples {
+                example.operations.sort_unstable();
+                let listed = Vec::from_iter(example.operations.iter().map(|at| operations[*at]));
+
+                let violations = check_one_level(&listed.join(" | "), level).violations;
+                assert!(violations > 0, "{level} in {text}: {listed:?}");
+                *count += 1;
+            }
+        }
+    }
+
+    assert!(examples.iter().all(|count| *count > 20), "{examples:?}");
+}
+
 #[derive(Clone, Debug)]
 struct SmallRegisterHistory(Vec<GeneratedAccess>);
 
