@@ -297,12 +297,11 @@ fn find_unit_of_square(csv: &CsvTable) -> Result<&'static str, Diagnostic> {
     let latencies = csv.rows.iter().flat_map(|row| &row[1..]);
     let mut units = latencies.filter_map(CsvCell::find_unit_after_number);
     units.next().ok_or_else(|| {
-        let label = "expected a first cell that contains the unit, such as `rtt_ms`";
-        Diagnostic::new(
-            locate_csv_row(&csv.header),
-            "this matrix has no unit",
-            label,
-        )
+        let label = "expected a unit in the first cell, or after each latency";
+        let help = "for milliseconds, write `rtt_ms` into the first cell of this row";
+
+        let header = locate_csv_row(&csv.header);
+        Diagnostic::new(header, "this matrix has no unit", label).with_help(help.to_owned())
     })
 }
 
