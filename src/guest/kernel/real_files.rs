@@ -125,11 +125,12 @@ pub(super) fn list_open_files(
 pub(super) fn visit_memory(process: u32, mut visit: impl FnMut(&[u8])) -> Option<()> {
     const PART_BYTES: usize = 1 << 20;
     const OVERLAP_BYTES: usize = 64 << 10;
-    /// A runtime can reserve far more than it uses.
-    const MAX_BYTES_OF_MAPPING: u64 = 256 << 20;
+    /// A sanitizer reserves terabytes. Java allocates at the end of a heap that can have gigabytes.
+    const MAX_BYTES_OF_MAPPING: u64 = 16 << 30;
 
     let maps = fs::read(format!("/proc/{process}/maps")).ok()?;
     let mut memory = File::open(format!("/proc/{process}/mem")).ok()?;
+    let mut pages = File::open(format!("/proc/{process}/pagemap")).ok();
     let zeros = vec![0; PART_BYTES + OVERLAP_BYTES];
     let mut buffer = zeros.clone();
 
@@ -143,6 +144,10 @@ pub(super) fn visit_memory(process: u32, mut visit: impl FnMut(&[u8])) -> Option
 
         for offset in (start..end.min(start + MAX_BYTES_OF_MAPPING)).step_by(PART_BYTES) {
             let size = zeros.len().min((end - offset) as usize);
+            if pages.as_mut().and_then(|map| is_in_use(map, offset, size)) == Some(false) {
+                continue;
+            }
+
             let part = &mut buffer[..size];
             memory.seek(SeekFrom::Start(offset)).ok()?;
 
@@ -152,6 +157,19 @@ pub(super) fn visit_memory(process: u32, mut visit: impl FnMut(&[u8])) -> Option
         }
     }
     Some(())
+}
+
+/// True if a page of the range is present or swapped (`man 5 proc_pid_pagemap`).
+fn is_in_use(page_map: &mut File, start: u64, size: usize) -> Option<bool> {
+    const ENTRY_BYTES: usize = 8;
+
+    let mut entries = vec![0; size / PAGE_BYTES as usize * ENTRY_BYTES];
+    let position = start / PAGE_BYTES * ENTRY_BYTES as u64;
+    page_map.seek(SeekFrom::Start(position)).ok()?;
+    page_map.read_exact(&mut entries).ok()?;
+
+    let mut entries = entries.as_chunks::<ENTRY_BYTES>().0.iter();
+    Some(entries.any(|entry| u64::from_ne_bytes(*entry) >> 62 != 0))
 }
 
 #[cfg(target_os = "linux")]

@@ -5,7 +5,7 @@
 //!
 //! A killed process flushes nothing. So the library presents the file as a terminal, to which the
 //! C library and interpreters write each line at once. A buffer of the program itself is found in
-//! its memory.
+//! its memory, also in the wide characters of Java, .NET and `wchar_t`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -24,6 +24,8 @@ const MAX_LINE_BYTES: usize = 16 << 20;
 /// A thread can stall between two writes of one line, and a fault can end it then.
 const MAX_PAUSE_IN_LINE: SimDuration = SimDuration::from_ms(100);
 const QUOTED_KEY: &[u8] = b"\"antithesis_assert\"";
+/// The default buffers of writers have at most half as many characters.
+const MAX_WIDE_CHARACTERS: usize = 16 << 10;
 
 pub(in crate::guest) struct SdkOutput {
     folder: FileId,
@@ -163,7 +165,10 @@ impl SdkOutput {
             let mut open = open.into_iter().filter_map(|file| own.find(file));
 
             if open.any(|id| self.files.contains(&id)) {
-                visit_memory(process, |bytes| self.collect_assertions(bytes));
+                visit_memory(process, |bytes| {
+                    let found = find_assertions(bytes).into_iter();
+                    self.unread.extend(found.map(UnreadOutput::InMemory));
+                });
             }
         }
     }
@@ -195,27 +200,80 @@ impl SdkOutput {
             self.writers.insert(caller, open);
         }
     }
+}
 
-    fn collect_assertions(&mut self, memory: &[u8]) {
-        for (start, byte) in memory.iter().enumerate() {
-            if *byte == b'{'
-                && memory[start + 1..]
-                    .trim_ascii_start()
-                    .starts_with(QUOTED_KEY)
-                && let Some(object) = LooseObject::split(&memory[start..])
-            {
-                let text =
-                    String::from_utf8_lossy(&memory[start..memory.len() - object.rest.len()]);
-                self.unread
-                    .insert(UnreadOutput::InMemory(text.into_owned()));
-            }
+fn find_assertions(memory: &[u8]) -> Vec<String> {
+    let mut found = Vec::new();
+
+    for (start, byte) in memory.iter().enumerate() {
+        if *byte != b'{' {
+            continue;
         }
+
+        let text = &memory[start..];
+        found.extend(match text {
+            [_, 0, 0, 0, b'"' | b' ', 0, 0, 0, ..] => cut_assertion(decode_utf32(text).as_bytes()),
+            [_, 0, b'"' | b' ', 0, ..] => cut_assertion(decode_utf16(text).as_bytes()),
+            _ => cut_assertion(text),
+        });
     }
+    found
+}
+
+/// `text` begins with a brace.
+fn cut_assertion(text: &[u8]) -> Option<String> {
+    text[1..].trim_ascii_start().strip_prefix(QUOTED_KEY)?;
+
+    let end = text.len() - LooseObject::split(text)?.rest.len();
+    Some(String::from_utf8_lossy(&text[..end]).into_owned())
+}
+
+fn decode_utf16(bytes: &[u8]) -> String {
+    let units = bytes.as_chunks().0.iter().copied().map(u16::from_le_bytes);
+    take_line(char::decode_utf16(units).map(Result::ok))
+}
+
+fn decode_utf32(bytes: &[u8]) -> String {
+    let units = bytes.as_chunks().0.iter().copied().map(u32::from_le_bytes);
+    take_line(units.map(char::from_u32))
+}
+
+/// `None` stands for a unit that is no character.
+fn take_line(characters: impl Iterator<Item = Option<char>>) -> String {
+    characters
+        .take(MAX_WIDE_CHARACTERS)
+        .map(|one| one.unwrap_or(char::REPLACEMENT_CHARACTER))
+        .take_while(|one| !matches!(one, '\0' | '\n'))
+        .collect()
 }
 
 fn add_line(lines: &mut Vec<(ProgramIndex, String)>, (program, _): Caller, bytes: &[u8]) {
     let text = String::from_utf8_lossy(bytes.trim_ascii());
     if !text.is_empty() {
         lines.push((program, text.into_owned()));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn assertion_is_found_in_each_encoding_and_alignment() {
+        for space in ["", " "] {
+            let line = format!(r#"{{{space}"antithesis_assert": {{"message": "größer 😀"}}}}"#);
+            let text = format!("{{\"other\": 1}}\n{line}{{\"antithesis_assert\": {{");
+
+            for bytes in [
+                text.as_bytes().to_vec(),
+                text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+                (text.chars().map(u32::from).flat_map(u32::to_le_bytes)).collect(),
+            ] {
+                let memory = [&[0xd8][..], &bytes].concat();
+
+                assert_eq!(find_assertions(&memory), [line.as_str()]);
+                assert_eq!(find_assertions(&memory[1..]), [line.as_str()]);
+            }
+        }
     }
 }

@@ -58,6 +58,8 @@ fn no_way_of_writing_loses_an_assertion() {
         (format!("{asserts} stdio true"), "valid"),
         (format!("{asserts} own-buffer false"), "unknown"),
         (format!("{asserts} own-buffer true"), "valid"),
+        (format!("{asserts} utf-16 false"), "unknown"),
+        (format!("{asserts} utf-16 true"), "valid"),
         (format!("printf %s '{FAILURE}' >>$out"), "invalid"),
         (format!("printf %s '{}' >>$out", &FAILURE[..40]), "unknown"),
         (format!("rm $out; echo '{FAILURE}' >>$out"), "invalid"),

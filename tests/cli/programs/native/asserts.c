@@ -8,17 +8,40 @@
 #include <unistd.h>
 
 #define MAPPED_BYTES (3 << 20)
+#define HEAP_BYTES (1 << 30)
+#define LINE "{\"antithesis_assert\": {\"assert_type\": \"always\", \"message\": \"m\", \"condition\": %s}}\n"
+
+// Like a `BufferedWriter` of Java, at the end of a large heap. No other copy of the line is complete.
+static void buffer_as_utf16(const char *condition) {
+    char *heap = mmap(NULL, HEAP_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    unsigned short *next = (unsigned short *)(heap + HEAP_BYTES) - 1000;
+
+    for (const char *letter = LINE; *letter; letter++) {
+        if (*letter != '%') {
+            *next++ = *letter;
+            continue;
+        }
+
+        letter++;
+        while (*condition) {
+            *next++ = *condition++;
+        }
+    }
+}
 
 static void write_assertion(const char *mode, const char *condition) {
     static char buffer[8192];
 
     FILE *file = fopen(getenv("ANTITHESIS_SDK_LOCAL_OUTPUT"), "w");
+    if (strcmp(mode, "utf-16") == 0) {
+        buffer_as_utf16(condition);
+        return;
+    }
     if (strcmp(mode, "own-buffer") == 0) {
         setvbuf(file, buffer, _IOFBF, sizeof buffer);
     }
 
-    fprintf(file, "{\"antithesis_assert\": {\"assert_type\": \"always\", \"message\": \"m\", \"condition\": %s}}\n",
-            condition);
+    fprintf(file, LINE, condition);
 }
 
 static void fill_mapping(const char *mode) {
