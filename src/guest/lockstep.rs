@@ -179,9 +179,9 @@ impl fmt::Display for GuestFailure {
             GuestFailure::EndedUnread(how) => write!(f, "{how} before it had read any input"),
             GuestFailure::TimedOut(limit) => write!(
                 f,
-                "did not wait for input or for a timer within {limit} of real time. If it computes \
-                 for long or the machine is busy, raise `turn_timeout`. If it spins and counts, let \
-                 the loop yield or sleep. Otherwise the loop is endless"
+                "did not wait for input or for a timer within {limit} of real time: raise \
+                 `turn_timeout` if it computes for long or the machine is busy, and let a loop \
+                 that spins and counts yield or sleep; otherwise the loop is endless"
             ),
             GuestFailure::Exhausted(Resource::Memory(bytes)) => write!(
                 f,
@@ -190,7 +190,7 @@ impl fmt::Display for GuestFailure {
             ),
             GuestFailure::Exhausted(Resource::ProcessorTime(limit)) => write!(
                 f,
-                "has computed for {limit} without waiting: raise `servers.turn_timeout`. If no \
+                "has computed for {limit} without waiting: raise `servers.turn_timeout`; if no \
                  limit suffices, a loop is endless, or spins and counts"
             ),
             GuestFailure::Flood => write!(

@@ -10,7 +10,7 @@
 
 // * `figure_table` declares the figures that all commands report. If a figure has `is_compared`,
 //   `sweep --baseline` treats it as a cost of the run (`cli/sweep/costs.rs`).
-// * The text of a run begins with its result, from `summary_line`. `brief` adds a few lines, and
+// * The text of a run begins with a `headline` from `summary_line`. `brief` adds a few lines, and
 //   with `--verbose`, `summary` has the tables.
 // * `wrap` fits prose into the terminal, but breaks no command that a user may copy.
 // * `csv_writer` writes every cell of CSV, and marks formulas as text.
@@ -25,6 +25,7 @@ mod figure_statistics;
 mod figure_table;
 pub(crate) mod figures;
 mod files;
+pub(crate) mod headline;
 mod histogram;
 pub mod history_check;
 pub(crate) mod isolation;

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use super::accounts::{describe_lost_writes, prefix_lower_bound, summarize_partial_outages};
 use super::figures::{FigureField, FigureGroup, RunFigures};
+use super::headline::Headline;
 use crate::base::long_text::shorten_message;
 use crate::check::{
     ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, Report, Staleness,
@@ -73,27 +74,12 @@ fn describe_run(outcome: &Outcome, expected: Option<bool>, form: Form) -> String
         private.blocked_work.clone(),
     ];
 
-    // The reason for the verdict of a program is long, so its notes share one sentence.
-    let mut notes = notes.to_vec();
-    if outcome.program.is_some() {
-        let all = Vec::from_iter(notes.into_iter().flatten());
-        notes = vec![(!all.is_empty()).then(|| all.join("; "))];
-    }
-
     let losses = losses.map(|losses| format!("{losses}; {}", describe_checked_levels(&levels)));
-    surround_verdict(losses.as_deref(), &verdict, &notes)
-}
 
-/// Puts `losses` before the sentence `verdict`, and `notes` after it.
-pub(crate) fn surround_verdict(
-    losses: Option<&str>,
-    verdict: &str,
-    notes: &[Option<String>],
-) -> String {
-    let mut sentences = Vec::from_iter(losses.map(format_sentence));
-    sentences.push(verdict.to_owned());
-    sentences.extend(notes.iter().flatten().map(|note| format_sentence(note)));
-    sentences.join(" ")
+    let mut headline = Headline::new(verdict);
+    headline.begin_with(losses);
+    headline.add_notes(notes);
+    headline.to_string()
 }
 
 /// Counts the runs that lost writes, by the consistency levels that they checked. Each variant of a
@@ -133,17 +119,6 @@ pub(crate) fn describe_checked_levels(levels: &[&str]) -> String {
         [level] => format!("the level checked was {level}"),
         _ => format!("the levels checked were {}", levels.join(", ")),
     }
-}
-
-fn format_sentence(text: &str) -> String {
-    let mut letters = text.chars();
-    letters
-        .next()
-        .into_iter()
-        .flat_map(char::to_uppercase)
-        .chain(letters)
-        .chain(['.'])
-        .collect()
 }
 
 fn describe_ongoing_outage(figures: &RunFigures) -> Option<String> {

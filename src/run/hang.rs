@@ -32,10 +32,10 @@ pub(super) fn explain_hang(
 
     let remark = match faults {
         LastFaults::EndedAt(over) if end >= over.max(outage.start) + MIN_HANG => {
-            "although no fault is left. If the cluster recovers slowly, raise `duration`"
+            "although no fault is left: raise `duration` if the cluster recovers slowly"
         }
         LastFaults::Recurring if outage.duration >= MIN_HANG && outage.duration * 2 > duration => {
-            "which is most of the run. To tell a hang from the faults, end them with `liveness.after`"
+            "which is most of the run: end the faults with `liveness.after`, to tell a hang from them"
         }
         _ => return None,
     };

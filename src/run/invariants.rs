@@ -67,9 +67,9 @@ fn list_unreported_checks(
 
         let remedy = if name != CONVERGENCE.name {
             "list it in `Violations::new`, return these from `Monitor::violations`, and pass the \
-             monitor to `Simulation::with_monitor`. If the check does not apply to these \
-             settings, use `Violations::only`. With `protocol!`, `with_monitor` replaces the section \
-             `invariants`"
+             monitor to `Simulation::with_monitor`\n\
+             If the check does not apply to these settings, use `Violations::only`. With \
+             `protocol!`, `with_monitor` replaces the section `invariants`"
         } else if monitor.convergence(ended, &[]).is_none() {
             "implement `Monitor::convergence`, and pass the monitor to `Simulation::with_monitor`"
         } else {

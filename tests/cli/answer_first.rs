@@ -164,7 +164,7 @@ fn loss_that_no_read_shows_leads_to_its_write() {
 
     let sweep = folder.atropos("sweep a.toml --seeds 0..8").with(1);
     let answer =
-        "Violations in 1 of 8 seeds; first at seed 0x6. Seed 0x0 lost writes without a violation.";
+        "Violations in 1 of 8 seeds; first at seed 0x6. Seed 0x0 lost writes without a violation;";
     assert!(sweep.out.starts_with(answer), "{}", sweep.out);
 
     let setting = r#"check.levels=["durability"]"#;

@@ -18,9 +18,10 @@ use crate::cli::output::{
 };
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
+use crate::report::headline::Headline;
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
 use crate::report::summary_line::{
-    LevelsOfLosses, format_lines_of_violation, format_violation_reason, surround_verdict,
+    LevelsOfLosses, format_lines_of_violation, format_violation_reason,
 };
 use crate::report::wrap::{wrap_last_column, wrap_text};
 use crate::report::{FileError, Table as TextTable, convert_warning_to_json};
@@ -945,11 +946,6 @@ impl<'a> ScenarioSweep<'a> {
     }
 
     fn write_answer(&self, width: usize, text: &mut dyn io::Write) -> io::Result<()> {
-        let mut sentence = self.format_scenario_prefix();
-        if let (ExitCode::Unknown, _) = self.choose_exit_code_and_verdict() {
-            sentence += "Inconclusive. ";
-        }
-
         // A violation matters most, but "no violation" must not hide a hang or a regression.
         let costs = self.judge_costs().map(|changes| changes.summarize_result());
         let mut notes = [self.describe_hangs(), costs];
@@ -959,7 +955,14 @@ impl<'a> ScenarioSweep<'a> {
             notes.iter_mut().find_map(Option::take)
         };
 
-        sentence += &surround_verdict(first.as_deref(), &self.summarize_result(), &notes);
+        let mut headline = self.summarize_result();
+        headline.begin_with(first);
+        headline.add_notes(notes);
+        if let (ExitCode::Unknown, _) = self.choose_exit_code_and_verdict() {
+            headline.begin_with(Some("inconclusive".to_owned()));
+        }
+
+        let sentence = format!("{}{headline}", self.format_scenario_prefix());
         writeln!(
             text,
             "{}\n",
@@ -1152,10 +1155,24 @@ impl<'a> ScenarioSweep<'a> {
     fn format_summary_line(&self) -> String {
         let outages = self.statistics.figures().summarize_partial_outages();
         let outages = outages.filter(|_| self.statistics.invalid == 0);
-        surround_verdict(None, &self.summarize_result(), &[outages])
+
+        let mut headline = self.summarize_result();
+        headline.add_notes([outages]);
+        headline.to_string()
     }
 
-    fn summarize_result(&self) -> String {
+    fn summarize_result(&self) -> Headline {
+        let failed = self.regressions.failures + self.regressions.mismatches;
+        let seeds = pluralize(self.regressions.runs, "regression seed", "regression seeds");
+        let regressions = (self.regressions.first_failure.as_ref())
+            .map(|seed| format!("{failed} of {seeds} failed; first at seed {seed}"));
+
+        // The regression seeds run first, so `--max-failures` can end a sweep before any other seed
+        // runs.
+        if let (Some(regressions), 0) = (&regressions, self.seeds.runs) {
+            return Headline::new(format!("{regressions}."));
+        }
+
         let first = self.seeds.first_failure.as_ref();
         let unmet = self.describe_unmet_expectations();
         let expected = self
@@ -1165,34 +1182,24 @@ impl<'a> ScenarioSweep<'a> {
         let verdict = self
             .statistics
             .summarize_sweep(self.seeds.mismatches, expected, first);
-        let mut line = self.add_losses_and_outages(&verdict);
 
-        if self.count_known_failures() > 0 {
-            line += &match self.find_first_new_failure() {
-                Some(seed) => format!(" The first new failure is at seed {seed}."),
-                None => " All failures are known.".to_owned(),
-            };
-        }
+        let mut headline = Headline::new(verdict);
+        headline.add_notes([self.describe_new_failures()]);
+        self.add_losses_and_outages(&mut headline);
+        headline.begin_with(regressions);
+        headline
+    }
 
-        let Some(seed) = &self.regressions.first_failure else {
-            return line;
-        };
-
-        let failed = self.regressions.failures + self.regressions.mismatches;
-        let seeds = pluralize(self.regressions.runs, "regression seed", "regression seeds");
-        let regressions = format!("{failed} of {seeds} failed; first at seed {seed}.");
-
-        // The regression seeds run first, so `--max-failures` can end a sweep before any other seed
-        // runs.
-        if self.seeds.runs == 0 {
-            regressions
-        } else {
-            format!("{regressions} {line}")
-        }
+    /// Returns `None` unless some failures are known.
+    fn describe_new_failures(&self) -> Option<String> {
+        (self.count_known_failures() > 0).then(|| match self.find_first_new_failure() {
+            Some(seed) => format!("the first new failure is at seed {seed}"),
+            None => "all failures are known".to_owned(),
+        })
     }
 
     /// The line omits what only accompanies violations, because the report has these figures.
-    fn add_losses_and_outages(&self, verdict: &str) -> String {
+    fn add_losses_and_outages(&self, headline: &mut Headline) {
         let figures = self.statistics.figures();
         let losses = if self.first_permitted_loss.is_some() {
             figures.describe_losses()
@@ -1205,14 +1212,14 @@ impl<'a> ScenarioSweep<'a> {
         if self.statistics.invalid > 0 {
             let seed = self.first_permitted_loss.as_ref();
             let other = seed.map(|seed| format!("seed {seed} lost writes without a violation"));
-            return surround_verdict(None, verdict, &[other, losses]);
+            return headline.add_notes([other, losses]);
         }
 
-        let notes = [
+        headline.begin_with(losses);
+        headline.add_notes([
             figures.describe_runs_without_reads(),
             figures.describe_ongoing_outages(),
-        ];
-        surround_verdict(losses.as_deref(), verdict, &notes)
+        ]);
     }
 
     /// The table does not repeat the figures of the table of losses.

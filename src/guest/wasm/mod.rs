@@ -172,9 +172,8 @@ fn describe_exit(code: u32) -> GuestFailure {
 /// Natively, the same program can be correct.
 fn refuse_long_turn() -> GuestFailure {
     GuestFailure::Refused(format!(
-        "did not wait within {FUEL_PER_TURN} WebAssembly calls and branches. A goroutine may spin \
-         until another one runs, as in a `select` with `default`, which atropos cannot simulate: \
-         let the loop sleep or call `runtime.Gosched`. Otherwise the loop is endless, or computes \
-         for too long"
+        "did not wait within {FUEL_PER_TURN} WebAssembly calls and branches: if a goroutine spins \
+         until another one runs, as in a `select` with `default`, let the loop sleep or call \
+         `runtime.Gosched`; otherwise the loop is endless, or computes for too long"
     ))
 }
