@@ -6,8 +6,9 @@
 # Usage: tests/hyperqueue.sh ATROPOS
 # Needs Linux with user namespaces, unshare, ip, pgrep, and python3 with venv. If python3 does not have HyperQueue, the
 # script installs it in a temporary folder.
-set -Eeuo pipefail
-trap 'fail "line $LINENO: \`$BASH_COMMAND\` exited with $?"' ERR
+
+# shellcheck source=tests/support/cluster.sh
+. "$(dirname "$0")/support/cluster.sh"
 
 version=0.27.0
 scenario=raft/storm
@@ -15,27 +16,7 @@ seeds=0..32
 shards=4
 timeout_s=300
 
-fail() {
-    echo "hyperqueue.sh: $*" >&2
-    exit 1
-}
-
-# Usage: wait_until DESCRIPTION COMMAND...
-wait_until() {
-    local deadline=$((SECONDS + timeout_s))
-    until "${@:2}"; do
-        ((SECONDS < deadline)) || fail "timed out after $timeout_s s waiting until $1"
-        for name in "${!services[@]}"; do
-            is_alive "${services[$name]}" || fail "$name exited before $1"
-        done
-        sleep 0.05
-    done
-}
-
-is_alive() { grep -qs '^State:\s*[^ZX[:space:]]' "/proc/$1/status"; }
-has_exited() { ! is_alive "$1"; }
 is_paused() { grep -qs '^State:\s*T' "/proc/$1/status"; }
-has_rows() { grep -qs '^0x' "results/$scenario/shards/$1-of-$shards.shard".*.partial; }
 
 # The Python package has no `hq` program, and starts a worker only as a thread beside a server. So each worker process
 # starts an unused server, and redirects the link `hq-current` to the access file of the shared server.
@@ -124,7 +105,6 @@ merge_and_compare() {
 }
 
 run_cluster() {
-    declare -A services
     ip link set lo up
     # The server advertises its host name, which must resolve to the loopback address.
     hostname localhost
@@ -168,20 +148,6 @@ run_cluster() {
     echo "the orphaned task resumed and kept the complete shard; the results are still identical"
 }
 
-clean_up() {
-    local code=$? init
-    trap - ERR
-    set +e
-    # The kernel kills all processes of a PID namespace when its first process exits.
-    if [ -n "$namespace" ]; then
-        init=$(pgrep -P "$namespace")
-        kill -9 "${init:-$namespace}"
-        wait "$namespace"
-    fi
-    [ "$code" -eq 0 ] || tail -v -n 12 "$work"/logs/* >&2 2>/dev/null
-    rm -rf "$work"
-}
-
 if [ "${1-}" = --in-namespace ]; then
     atropos=$2 python=$3
     run_cluster
@@ -189,27 +155,14 @@ if [ "${1-}" = --in-namespace ]; then
     exit
 fi
 
-[ $# -eq 1 ] || fail "expected 1 argument, found $#; usage: tests/hyperqueue.sh ATROPOS"
-atropos=$(type -P "$1") || fail "\`$1\` is not a program; pass the path of atropos"
-atropos=$(realpath "$atropos")
-script=$(realpath "$0")
-PATH=$PATH:/usr/sbin:/sbin
-for program in unshare ip hostname pgrep python3; do
-    command -v "$program" >/dev/null || fail "\`$program\` is not on PATH; install it"
-done
+read_arguments "$@"
+require_programs python3
 
 # The server of the Python package listens on all addresses without authentication, so the cluster gets its own network.
-isolate=(unshare --map-root-user --net --uts --pid --mount-proc --kill-child)
-"${isolate[@]}" true || fail "cannot create namespaces; enable unprivileged user namespaces, or run as root"
+choose_namespaces "enable unprivileged user namespaces, or run as root" --map-root-user
 
-work=$(mktemp -d)
-namespace=
-trap clean_up EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
 python=$(python3 -c 'import sys; print(sys.executable)')
-cd "$work"
-mkdir logs
+enter_work_folder
 # HyperQueue workers leave temporary folders behind.
 export TMPDIR=$work TQDM_DISABLE=1
 
@@ -221,16 +174,5 @@ if ! "$python" -c "import importlib.metadata as m; assert m.version('hyperqueue'
 fi
 
 echo "HyperQueue $version: $scenario, seeds $seeds, $shards shards, 2 workers"
-"$atropos" sweep "$scenario" --seeds "$seeds" --out undisturbed --quiet >logs/undisturbed 2>&1 ||
-    fail "the undisturbed sweep exited with $?"
-for table in sweep.csv sweep.json; do
-    [ -s "undisturbed/$scenario/$table" ] || fail "the undisturbed sweep wrote no $table"
-done
-
-# Bash runs traps during `wait`, but not during a foreground command.
-"${isolate[@]}" "$BASH" "$script" --in-namespace "$atropos" "$python" &
-namespace=$!
-code=0
-wait "$namespace" || code=$?
-namespace=
-exit "$code"
+run_undisturbed_sweep
+continue_in_namespaces "$atropos" "$python"

@@ -8,35 +8,16 @@
 # those of the system, first run `systemctl mask munge slurmctld slurmd`.
 
 # shellcheck disable=SC2329 # `wait_until` and `trap` call functions by name.
-set -Eeuo pipefail
-trap 'fail "line $LINENO: \`$BASH_COMMAND\` exited with $?"' ERR
+
+# shellcheck source=tests/support/cluster.sh
+. "$(dirname "$0")/support/cluster.sh"
 
 scenario=raft/storm
 seeds=0..200
 shards=4
 timeout_s=600
 
-fail() {
-    echo "slurm.sh: $*" >&2
-    exit 1
-}
-
-# Usage: wait_until DESCRIPTION COMMAND...
-wait_until() {
-    local deadline=$((SECONDS + timeout_s))
-    until "${@:2}"; do
-        ((SECONDS < deadline)) || fail "timed out after $timeout_s s waiting until $1"
-        for name in "${!services[@]}"; do
-            is_alive "${services[$name]}" || fail "$name exited before $1"
-        done
-        sleep 0.05
-    done
-}
-
-is_alive() { grep -qs '^State:\s*[^ZX[:space:]]' "/proc/$1/status"; }
-has_exited() { ! is_alive "$1"; }
 has_idle_nodes() { [ "$(sinfo --noheader --states idle --responding --format %D 2>/dev/null)" = 2 ]; }
-has_rows() { grep -qs '^0x' "results/$scenario/shards/$1-of-$shards.shard".*.partial; }
 
 # The prolog of each task appends "SHARD NODE" to the file `starts`.
 write_configuration() {
@@ -109,7 +90,6 @@ read_guide() {
 }
 
 run_cluster() {
-    declare -A services
     start_cluster
 
     read_guide | tee commands
@@ -139,62 +119,26 @@ run_cluster() {
     echo "the merged results are identical to those of one machine"
 }
 
-clean_up() {
-    local code=$? init
-    trap - ERR
-    set +e
-    if [ -n "$namespace" ]; then
-        init=$(pgrep -P "$namespace")
-        kill -9 "${init:-$namespace}"
-        wait "$namespace"
-    fi
-    [ "$code" -eq 0 ] || tail -v -n 12 "$work"/logs/* "$work"/slurm-*.out >&2 2>/dev/null
-    rm -rf "$work"
-}
-
 if [ "${1-}" = --in-namespace ]; then
     guide=$2
     run_cluster
     exit
 fi
 
-[ $# -eq 1 ] || fail "expected 1 argument, found $#; usage: tests/slurm.sh ATROPOS"
-atropos=$(type -P "$1") || fail "\`$1\` is not a program; pass the path of atropos"
-atropos=$(realpath "$atropos")
-script=$(realpath "$0")
+read_arguments "$@"
 guide=$(dirname "$script")/../docs/guides/many-machines.md
-PATH=$PATH:/usr/sbin:/sbin
-for program in unshare ip hostname pgrep munged mungekey slurmctld slurmd sbatch sinfo; do
-    command -v "$program" >/dev/null || fail "\`$program\` is not on PATH; install it"
-done
+require_programs munged mungekey slurmctld slurmd sbatch sinfo
 
 # The daemons listen on all addresses, so the cluster gets its own network.
-isolate=(unshare --net --uts --pid --mount-proc --kill-child)
-"${isolate[@]}" true || fail "cannot create namespaces; run as root"
+choose_namespaces "run as root"
 
-work=$(mktemp -d)
-namespace=
-trap clean_up EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
-cd "$work"
-mkdir logs bin
+enter_work_folder
+mkdir bin
 ln -s "$atropos" bin/atropos
 PATH=$work/bin:$PATH
 # `munged` insists that all users can reach its socket.
 chmod 711 .
 
 echo "$(slurmd -V): $scenario, seeds $seeds, $shards tasks, 2 nodes"
-atropos sweep "$scenario" --seeds "$seeds" --out undisturbed --quiet >logs/undisturbed 2>&1 ||
-    fail "the undisturbed sweep exited with $?"
-for table in sweep.csv sweep.json; do
-    [ -s "undisturbed/$scenario/$table" ] || fail "the undisturbed sweep wrote no $table"
-done
-
-# Bash runs traps during `wait`, but not during a foreground command.
-"${isolate[@]}" "$BASH" "$script" --in-namespace "$guide" &
-namespace=$!
-code=0
-wait "$namespace" || code=$?
-namespace=
-exit "$code"
+run_undisturbed_sweep
+continue_in_namespaces "$guide"
