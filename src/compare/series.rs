@@ -78,12 +78,12 @@ impl<'a> Series<'a> {
                 };
 
                 // A varied key may change the work on purpose, but a protocol does so unasked.
-                let foreign = first.filter(|first| {
-                    contestants.len() == 1
-                        && first.protocol != one.protocol
-                        && work::have_other_operations(first, one)
+                let foreign =
+                    first.filter(|first| contestants.len() == 1 && first.protocol != one.protocol);
+                let other_work = foreign.and_then(|first| {
+                    let part = work::find_other_operations(first, one)?;
+                    Some((first.name.as_str(), part))
                 });
-                let other_work = foreign.map(|first| (first.name.as_str(), "operations"));
 
                 let other_work = work.difference.or(other_work);
                 standings.push(Standing::new(&name, one, point.comparison, other_work));

@@ -1,7 +1,7 @@
 //! Sorts contestants into groups that do equal work. Only the members of a group are ranked.
 //!
 //! The settings of clients are not enough. A protocol can replace the operations that they ask for,
-//! as Paxos does with proposals.
+//! as Paxos does with proposals, and ABD with writes for compare-and-sets.
 
 use super::ContestantResults;
 
@@ -10,6 +10,9 @@ use super::ContestantResults;
 const MIN_TELLING_SHARE: f64 = 0.1;
 /// If fewer operations of a kind are due, chance can leave them out.
 const MIN_EXPECTED_OPERATIONS: f64 = 10.0;
+
+const CAS: &str = "cas";
+const USE_OF_CAS: &str = "use of compare-and-set, which `clients.cas = 0` turns off";
 
 /// The work of one contestant, relative to that of the others.
 #[derive(Clone, Copy, Debug)]
@@ -48,39 +51,55 @@ pub(super) fn classify(contestants: &[ContestantResults]) -> Vec<Work<'_>> {
 }
 
 fn find_difference(a: &ContestantResults, b: &ContestantResults) -> Option<&'static str> {
-    if have_other_operations(a, b) {
+    find_other_operations(a, b).or_else(|| a.demand.as_ref()?.find_difference(b.demand.as_ref()?))
+}
+
+/// Compares the operations that clients have sent, whatever their settings ask for.
+pub(super) fn find_other_operations(
+    a: &ContestantResults,
+    b: &ContestantResults,
+) -> Option<&'static str> {
+    if lacks_operations_of(a, b) || lacks_operations_of(b, a) {
         return Some("operations");
     }
 
-    a.demand.as_ref()?.find_difference(b.demand.as_ref()?)
-}
-
-pub(super) fn have_other_operations(a: &ContestantResults, b: &ContestantResults) -> bool {
-    lacks_operations_of(a, b) || lacks_operations_of(b, a)
+    (lacks_cas_of(a, b) || lacks_cas_of(b, a)).then_some(USE_OF_CAS)
 }
 
 fn lacks_operations_of(one: &ContestantResults, rival: &ContestantResults) -> bool {
-    let [own_total, rival_total] = [one, rival].map(|all| all.latencies.count_operations() as f64);
-    let is_missing = |kind: &str| {
-        let mut kinds = one.list_kinds();
-        kinds.all(|(own, _)| generalize(own) != generalize(kind))
-    };
+    let is_missing = |kind: &str| count_kind(one, kind) == 0;
 
     // Two contestants without a common kind need no statistics.
-    let is_foreign = own_total > 0.0
+    let is_foreign = one.latencies.count_operations() > 0
         && one.protocol != rival.protocol
         && rival.list_kinds().all(|(kind, _)| is_missing(kind));
 
-    rival.list_kinds().any(|(kind, count)| {
-        let share = count as f64 / rival_total;
-        let is_due = share >= MIN_TELLING_SHARE && share * own_total >= MIN_EXPECTED_OPERATIONS;
-        is_foreign || (is_due && is_missing(kind))
+    rival.list_kinds().any(|(kind, _)| {
+        let is_telling = kind != CAS && is_due(kind, one, rival, MIN_TELLING_SHARE);
+        is_foreign || (is_telling && is_missing(kind))
     })
 }
 
-/// ABD sends a compare-and-set as a write, which costs the other protocols the same.
-fn generalize(kind: &str) -> &str {
-    if kind == "cas" { "write" } else { kind }
+/// Only the workload sends compare-and-sets, so any share of them counts. A client needs an answer
+/// before its first one, and a failed one has no latency.
+fn lacks_cas_of(one: &ContestantResults, rival: &ContestantResults) -> bool {
+    let has_answers = one.calculate_answers_per_s() > Some(0.0);
+    let has_cas = count_kind(one, CAS) > 0 || one.has_conflicts();
+
+    has_answers && !has_cas && is_due(CAS, one, rival, 0.0)
+}
+
+/// Returns true if `one` should have operations of `kind`, to judge by their share in `rival`.
+fn is_due(kind: &str, one: &ContestantResults, rival: &ContestantResults, min_share: f64) -> bool {
+    let [own_total, rival_total] = [one, rival].map(|all| all.latencies.count_operations() as f64);
+    let share = count_kind(rival, kind) as f64 / rival_total;
+
+    share >= min_share && share * own_total >= MIN_EXPECTED_OPERATIONS
+}
+
+fn count_kind(one: &ContestantResults, kind: &str) -> u64 {
+    let own = one.list_kinds().find(|(own, _)| *own == kind);
+    own.map_or(0, |(_, count)| count)
 }
 
 /// Returns the text below the name of each contestant in a chart.

@@ -9,8 +9,8 @@ use crate::workload::{KeySharing, MaelstromWorkload, Mix, TransactionConfig, Wor
 #[derive(Clone, Debug)]
 pub(crate) struct Demand {
     clients: WorkloadConfig,
-    /// The workload of a program decides its mix of operations.
-    program_workload: Option<MaelstromWorkload>,
+    /// The clients of programs and servers ignore the mix of `clients`.
+    program_workload: Option<ProgramWorkload>,
     transactions: Option<TransactionConfig>,
     key_sharing: KeySharing,
     value_bytes: u32,
@@ -18,6 +18,16 @@ pub(crate) struct Demand {
     probe_chance: Probability,
     /// The longer clients of Paxos stay with an instance, the more of them only fetch its decision.
     fresh_after: Option<SettingValue>,
+    /// Clients of Aerospike replace some writes with deletes, which the history shows as writes.
+    delete_one_in: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+struct ProgramWorkload {
+    workload: MaelstromWorkload,
+    only_final_reads: bool,
+    max_steps: u32,
+    writes_per_key: u32,
 }
 
 impl Demand {
@@ -26,15 +36,26 @@ impl Demand {
         let mut settings = scenario.protocol_settings.iter();
         let fresh_after = settings.find(|(key, _)| *key == "fresh_after");
 
+        let program_workload = scenario.maelstrom().map(|config| ProgramWorkload {
+            workload: config.workload,
+            only_final_reads: config.only_final_reads,
+            max_steps: config.max_steps,
+            writes_per_key: config.writes_per_key,
+        });
+
         Demand {
             clients: scenario.clients.clone(),
-            program_workload: scenario.maelstrom().map(|config| config.workload),
+            program_workload,
             transactions: scenario.transactions(),
             key_sharing: private.key_sharing,
             value_bytes: private.value_bytes,
             calm_share: private.calm_share,
             probe_chance: private.probe_chance,
             fresh_after: fresh_after.map(|(_, value)| value.clone()),
+            delete_one_in: scenario
+                .protocol_settings
+                .count("delete_one_in")
+                .unwrap_or(0),
         }
     }
 
@@ -42,10 +63,10 @@ impl Demand {
     pub(crate) fn find_difference(&self, other: &Demand) -> Option<&'static str> {
         let [a, b] = [&self.clients, &other.clients];
 
+        let has_same_readers = a.readers == b.readers && (a.readers == 0 || a.clients == b.clients);
         let has_same_operations = match (self.program_workload, other.program_workload) {
-            (None, None) => are_proportional(a.mix, b.mix) && a.readers == b.readers,
-            (Some(own), Some(rival)) => own == rival,
-            _ => true,
+            (None, None) => are_proportional(a.mix, b.mix) && has_same_readers,
+            (own, rival) => own == rival,
         };
 
         let has_same_load = match (&a.open, &b.open) {
@@ -58,7 +79,9 @@ impl Demand {
             ("operations", has_same_operations),
             ("operations", self.transactions == other.transactions),
             ("operations", self.probe_chance == other.probe_chance),
+            ("operations", self.delete_one_in == other.delete_one_in),
             ("load", has_same_load),
+            ("load", a.until == b.until),
             ("load", self.calm_share == other.calm_share),
             ("keys", a.keys == b.keys && a.skew == b.skew),
             ("keys", self.key_sharing == other.key_sharing),

@@ -118,6 +118,103 @@ fn settings_of_clients_decide_which_work_is_equal() {
     );
 }
 
+#[test]
+fn writes_are_not_ranked_against_compare_and_sets() {
+    let describe = |cas: u32| {
+        format!(
+            "edition = 2\nnodes = 3\nduration = '1s'\ncompare.warmup = '500ms'\n\
+             clients = {{ count = 3, think = '2ms', reads = 10, writes = 10, cas = {cas} }}"
+        )
+    };
+
+    // Under 5 % of the operations are compare-and-sets.
+    let (answer, folder) = compare(&describe(1), "--protocols abd,raft,epaxos");
+    assert!(answer.contains("clients of abd do other work"), "{answer}");
+    assert_eq!(list_groups(&read_document(&folder)), json!([1, 0, 0]));
+    assert!(
+        folder
+            .read("results/a/compare.html")
+            .contains("in the use of compare-and-set, which ")
+    );
+
+    let varied = format!("protocol = 'abd'\n{}", describe(1));
+    let (answer, _) = compare(&varied, "--vary protocol=abd,epaxos");
+    assert!(answer.ends_with("so none is ranked."), "{answer}");
+
+    let (_, folder) = compare(&describe(0), "--protocols abd,raft");
+    assert_eq!(list_groups(&read_document(&folder)), json!([0, 0]));
+}
+
+/// A client sends no compare-and-set before it has seen a value.
+#[test]
+fn contestant_without_answers_does_equal_work() {
+    let scenario = r#"
+        edition = 2
+        protocol = "epaxos"
+        nodes = 3
+        duration = "1s"
+        compare.warmup = "0s"
+        clients = { count = 5, rate = 100, timeout = "50ms" }
+        contestant = [
+            { name = "healthy" },
+            { name = "paused", faults = [{ kind = "pause", target = "all", at = "0s", for = "2s" }] },
+        ]"#;
+
+    let folder = Folder::new("work");
+    folder.write("a.toml", scenario);
+    folder.atropos("compare a.toml --seeds 0..2 --latency-parts=0");
+    assert_eq!(list_groups(&read_document(&folder)), json!([0, 0]));
+}
+
+#[test]
+fn deletes_and_shares_of_readers_are_other_work() {
+    let scenario = r#"
+        edition = 2
+        protocol = "aerospike"
+        nodes = 3
+        duration = "300ms"
+        compare.warmup = "0s"
+        clients = { count = 2, rate = 100 }
+        contestant = [
+            { name = "plain" },
+            { name = "other-protocol", protocol = "epaxos" },
+            { name = "more-clients", clients.count = 4 },
+            { name = "deletes", aerospike.delete_one_in = 2 },
+            { name = "one-reader-of-two", clients.readers = 1 },
+            { name = "one-reader-of-four", clients = { readers = 1, count = 4 } },
+            { name = "stops-early", clients.until = "200ms" },
+        ]"#;
+
+    let (_, folder) = compare(scenario, "");
+    assert_eq!(
+        list_groups(&read_document(&folder)),
+        json!([0, 0, 0, 1, 2, 3, 4])
+    );
+}
+
+/// Maelstrom's clients have a mix of their own, and replace their keys.
+#[cfg(unix)]
+#[test]
+fn program_is_not_ranked_against_built_in_clients() {
+    let Some(folder) = crate::programs::create_folder() else {
+        return;
+    };
+    let scenario = r#"
+        edition = 2
+        nodes = 1
+        duration = "1s"
+        compare.warmup = "0s"
+        clients = { count = 2, rate = 50, keys = 1 }
+        contestant = [
+            { protocol = "program", program = { bin = "node.py", workload = "lin-kv" } },
+            { protocol = "epaxos" },
+        ]"#;
+
+    folder.write("a.toml", scenario);
+    folder.atropos("compare a.toml --seeds 0..1").with(0);
+    assert_eq!(list_groups(&read_document(&folder)), json!([0, 1]));
+}
+
 /// The second contestant needs 201 ms instead of 200 ms for the clients in the east.
 #[test]
 fn small_difference_makes_no_winner() {

@@ -32,7 +32,7 @@ use serde_json::Value;
 use crate::folder::{Ended, Folder, create_command};
 
 /// Returns false, and says so, if `interpreter` is missing.
-fn has_interpreter(interpreter: &str) -> bool {
+pub(crate) fn has_interpreter(interpreter: &str) -> bool {
     let is_found = create_command(interpreter)
         .arg("--version")
         .output()
@@ -51,12 +51,18 @@ fn report_skip(need: &str) {
 }
 
 /// Returns a folder with `node.py`, or `None` without Python.
-fn create_folder() -> Option<Folder> {
+pub(crate) fn create_folder() -> Option<Folder> {
     has_interpreter("python3").then(|| {
         let folder = Folder::new("program");
         folder.write("node.py", include_str!("node.py"));
         folder
     })
+}
+
+/// Returns the path of `native/store.rs`, compiled.
+#[cfg(native_runner)]
+pub(crate) fn compile_store() -> &'static str {
+    &servers::STORE
 }
 
 /// Runs `node.py` once, for two simulated seconds. `flags` can end with its arguments.
