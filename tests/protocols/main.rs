@@ -27,7 +27,6 @@ mod raft;
 mod raft_features;
 mod raft_transcripts;
 mod real_servers;
-mod reference_outages;
 mod regressions;
 mod send_buffers;
 mod server_keys;

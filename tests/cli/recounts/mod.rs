@@ -6,8 +6,9 @@
 //! * `scenarios.rs` draws the scenarios, and `commands.rs` runs them.
 //! * `run.rs`, `outages.rs`, `versions.rs` and `comparison.rs` recount.
 //! * `audit.rs` and `text.rs` compare files and text with the recounts.
+//! * `reference_outages.rs` tests the definition of an outage itself.
 //!
-//! **Limits.** No scenario has a program, because `ops.csv` does not say whether a program refused
+//! **Limits.** No recount has a program, because `ops.csv` does not say whether a program refused
 //! an operation or answered with a conflict.
 
 mod audit;
@@ -17,6 +18,8 @@ mod figures;
 mod operations;
 mod outages;
 mod reasons;
+#[cfg(native_runner)]
+mod reference_outages;
 mod run;
 mod scenarios;
 mod text;

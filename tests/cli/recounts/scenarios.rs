@@ -205,6 +205,6 @@ impl Contestant {
     }
 }
 
-fn choose<T: Copy>(g: &mut Gen, options: &[T]) -> T {
+pub(super) fn choose<T: Copy>(g: &mut Gen, options: &[T]) -> T {
     *g.choose(options).unwrap()
 }
