@@ -38,7 +38,14 @@ pub(super) fn check_isolation(
         return None;
     }
 
-    let report = found.to_check_report(&check, |basis| basis.explain(ReachedLimit::suggest_key));
+    let mut report =
+        found.to_check_report(&check, |basis| basis.explain(ReachedLimit::suggest_key));
+    if let Some(violation) = &mut report.violation
+        && let Some(anomaly) = found.find_first_violation(found.find_deciding_level(&check).level)
+    {
+        violation.message = anomaly.summarize();
+    }
+
     if outcome.anomalies.is_empty() {
         outcome.anomalies = found.anomalies;
         outcome.anomalies.retain(|one| one.kind.violates(level));

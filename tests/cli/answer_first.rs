@@ -147,6 +147,33 @@ fn narrowed_replay_keeps_its_trace_on_the_screen() {
     assert!(report.lines().count() <= 10, "{text}");
 }
 
+#[test]
+fn headline_is_one_or_two_sentences() {
+    let folder = Folder::new("headlines");
+    folder.write(
+        "dead.toml",
+        "protocol = 'raft'\nduration = '3s'\nclients = { reads = 0, cas = 0 }\n\
+         faults = [{ kind = 'crash', target = 'all', at = '1s' }]",
+    );
+
+    for (command, parts) in [
+        ("run dead.toml", ["read was judged", "an outage"]),
+        (
+            "sweep dead.toml --seeds 0..2",
+            ["read was judged", "an outage"],
+        ),
+        ("run canary/write-skew", ["Violation", "precedes itself"]),
+    ] {
+        let out = folder.atropos(command).out;
+        let lines = out.lines();
+        let lines = lines.take_while(|line| !line.is_empty() && !line.contains(": raft, "));
+        let headline = Vec::from_iter(lines).join(" ");
+
+        assert!(parts.iter().all(|part| headline.contains(part)), "{out}");
+        assert!(headline.split(". ").count() <= 2, "{out}");
+    }
+}
+
 /// A command that is executed twice undoes the writes between. Often no client reads one of them.
 const REPEATS_COMMANDS: &str = "protocol = 'raft'
     edition = 2

@@ -18,7 +18,7 @@ impl Anomaly {
     pub fn explain(&self) -> Vec<String> {
         let explain = |dependency| self.explain_dependency(dependency);
         let mut sentences: Vec<String> = self.cycle.iter().map(explain).collect();
-        sentences.push(self.explain_evidence());
+        sentences.push(self.explain_evidence().replace('\n', ". "));
 
         if let Evidence::EveryOrder { opposite, premises } = &self.evidence
             && !opposite.is_empty()
@@ -48,6 +48,20 @@ impl Anomaly {
         }
 
         sentences
+    }
+
+    /// Like [`Self::explain`], but the first line states the anomaly in one sentence.
+    pub(crate) fn summarize(&self) -> String {
+        let mut clauses = self.explain();
+        let further = clauses.split_off(self.cycle.len() + 1);
+
+        let evidence = self.explain_evidence();
+        clauses[self.cycle.len()] = match evidence.strip_prefix("So ") {
+            Some(conclusion) => format!("so {conclusion}"),
+            None => evidence,
+        };
+
+        [vec![clauses.join("; ")], further].concat().join("\n")
     }
 
     /// Returns a sentence such as `T3 read x before T7 appended 4`.
@@ -95,6 +109,7 @@ impl Anomaly {
         }
     }
 
+    /// Each line is a sentence.
     fn explain_evidence(&self) -> String {
         let role = |role: usize| {
             let index = self.roles.get(role).copied().unwrap_or(0);
@@ -109,12 +124,12 @@ impl Anomaly {
         match &self.evidence {
             Evidence::Cycle => format!("So {first} precedes itself"),
             Evidence::EveryOrder { premises: None, .. } => format!(
-                "So {first} precedes itself. No read shows the order of these writes, but each \
-                 other order also has a cycle. These are too many to show, and the name of the \
+                "So {first} precedes itself\nNo read shows the order of these writes, but each \
+                 other order also has a cycle\nThese are too many to show, and the name of the \
                  anomaly covers them all"
             ),
             Evidence::EveryOrder { .. } => format!(
-                "So {first} precedes itself. No read shows the order of these writes, but each \
+                "So {first} precedes itself\nNo read shows the order of these writes, but each \
                  other order also has a cycle"
             ),
             Evidence::Unwritten(value) => {
@@ -247,7 +262,7 @@ impl Anomaly {
                 if *open > 0 {
                     let transfers = pluralize(*open, "transfer", "transfers");
                     text += &format!(
-                        ". No choice among {transfers} with an open outcome explains all its balances"
+                        "\nNo choice among {transfers} with an open outcome explains all its balances"
                     );
                 }
                 text

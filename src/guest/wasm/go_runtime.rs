@@ -66,7 +66,7 @@ impl Language {
              let the loop sleep or call `runtime.Gosched`"
         );
         if self == Language::StrippedGo {
-            reason += ". For that call and for `signal.Notify`, build without -ldflags=-s";
+            reason += "; for that call and for `signal.Notify`, build without -ldflags=-s";
         }
 
         GuestFailure::Refused(reason)
