@@ -159,8 +159,9 @@ impl FinishedRun {
     /// save the results first.
     pub(super) fn add_timeline(&mut self, scenario: &Scenario, session: &mut CommandContext) {
         let may_continue = || !session.interrupt.is_interrupted();
-        let timeline =
+        let mut timeline =
             Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue);
+        timeline.find_decisive_damage(session.runner, scenario, &self.outcome, &may_continue);
         if !may_continue() {
             self.timeline_note = Some("interrupted before the timeline was drawn".to_owned());
             session.exit_code = ExitCode::Interrupted;

@@ -35,6 +35,8 @@ pub(crate) struct FileDamage {
     pub(crate) text: String,
     /// The path of the file, or its last part.
     pub(crate) path: String,
+    /// False for damage to durable data.
+    pub(crate) is_of_crash: bool,
     /// The times of the run at which the lost writes were made.
     pub(crate) lost_writes: Vec<SimTime>,
 }
@@ -121,6 +123,7 @@ mod tests {
         let damage = FileDamage {
             text: String::new(),
             path: "data/relay-log.info".to_owned(),
+            is_of_crash: true,
             lost_writes: Vec::new(),
         };
 

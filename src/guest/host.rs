@@ -21,6 +21,10 @@ use super::{
 };
 use crate::base::{Address, Draw, NodeId, Probability, SimDuration, SimTime};
 
+thread_local! {
+    static SPARED_FILES: RefCell<Vec<(NodeId, String)>> = const { RefCell::new(Vec::new()) };
+}
+
 pub(crate) struct Host {
     settings: HostSettings,
     /// Comes before `kernel`, so that the folder is removed after the processes have ended.
@@ -152,6 +156,16 @@ impl Host {
 
     pub(crate) fn read_steady_clock(&self) -> SimTime {
         self.time.steady
+    }
+
+    /// In the runs that `run` makes on this thread, no crash harms the `files`. Each has the host and
+    /// the path of a [`FileDamage`]. `run` must not panic.
+    pub(crate) fn spare_files<T>(files: &[(NodeId, String)], run: impl FnOnce() -> T) -> T {
+        let before = SPARED_FILES.replace(files.to_vec());
+        let result = run();
+
+        SPARED_FILES.set(before);
+        result
     }
 
     /// By default, a program may have the memory that the host claims to have.
@@ -375,15 +389,21 @@ impl Host {
         draws: &mut impl Draw,
     ) -> io::Result<[u64; 2]> {
         self.copy_files_if_due(at);
+
+        let mut spared = SPARED_FILES.with_borrow(Clone::clone);
+        spared.retain(|(node, _)| Some(*node) == self.settings.name.as_node());
+        let spared = Vec::from_iter(spared.into_iter().map(|(_, path)| path));
+
         let losses = self.access_disk(|disk, kernel| {
             disk.set_time(at);
-            disk.crash(&mut kernel.folder, draws)
+            disk.crash(&mut kernel.folder, &spared, draws)
         })?;
 
         for loss in losses.iter().filter(|loss| loss.is_visible) {
             self.events.push(HostEvent::Damage(FileDamage {
                 text: format!("the crash has lost {}", loss.description),
                 path: loss.path.clone(),
+                is_of_crash: true,
                 lost_writes: loss.written_at.clone(),
             }));
         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::answers::Reading;
+use super::damage_trial::HostFile;
 use super::debug_text::escape_control_characters;
 use super::operations::{HistoryViolation, Operations, PlacedOperation};
 use super::outline::{fit_difference, fit_text};
@@ -60,6 +61,8 @@ pub(super) struct Explanation<'a> {
     pub(super) trail_steps: BTreeSet<usize>,
     /// The index of the fault that a sentence names as the cause.
     pub(super) blamed_fault: Option<usize>,
+    /// If there are several damages, the files that crashes have damaged, the likeliest cause first.
+    pub(super) suspects: Vec<HostFile>,
 }
 
 pub(super) struct Sentence {
@@ -99,6 +102,7 @@ impl<'a> Explanation<'a> {
             reading: None,
             trail_steps: BTreeSet::new(),
             blamed_fault: None,
+            suspects: Vec::new(),
         };
 
         if let Some(violation) = &operations.violation {

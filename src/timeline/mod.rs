@@ -43,6 +43,7 @@ mod answers;
 mod audits;
 mod causes;
 mod chrome;
+mod damage_trial;
 mod debug_text;
 mod deeds;
 mod differences;
@@ -82,6 +83,7 @@ use crate::history::{History, OutcomeCounts};
 use crate::run::{LIVENESS, Outcome, Watcher, catch_panic};
 use crate::scenario::Scenario;
 use crate::sweep::MEMORY_LIMIT_HINT;
+use damage_trial::DamageTrial;
 use explanation::Explanation;
 use operations::Operations;
 use page::Heading;
@@ -163,6 +165,24 @@ impl Timeline {
             recording.healthy_log.clone_from(&healthy_log);
             Ok(recording)
         })
+    }
+
+    /// If crashes have damaged several files of real servers, a few more runs tell the explanation
+    /// which damage the failure needs.
+    pub(crate) fn find_decisive_damage(
+        &mut self,
+        runner: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        may_continue: &dyn Fn() -> bool,
+    ) {
+        if !self.recording.has_servers || self.recording.is_nondeterministic {
+            return;
+        }
+
+        let suspects = Explanation::of_run(&self.recording, &self.operations, outcome).suspects;
+        self.recording.damage_trial =
+            DamageTrial::run(runner, scenario, outcome, &suspects, may_continue);
     }
 
     /// Records the first events in `period` of the run that had `outcome`.

@@ -34,6 +34,7 @@ pub(super) struct Recording {
     /// True if the nodes run real servers, whose messages are segments of TCP.
     pub(super) has_servers: bool,
     pub(super) healthy_log: Option<super::servers::HealthyLog>,
+    pub(super) damage_trial: Option<super::damage_trial::DamageTrial>,
     pub(super) last_event: u64,
     /// `steps`, `messages`, `observations`, `roles` and `faults` are in the order of time.
     pub(super) steps: Vec<Step>,

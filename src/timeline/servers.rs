@@ -4,11 +4,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
+use super::damage_trial::HostFile;
 use super::explanation::{Explanation, Subject, format_time, quote};
 use super::operations::PlacedOperation;
 use super::recording::{Delivery, Message, Observation, Recording};
 use crate::base::long_text::escape_terminal_controls;
-use crate::base::{Digest, Seed, SimTime, pluralize};
+use crate::base::{Digest, NodeId, Seed, SimTime, pluralize};
 use crate::guest::{FileDamage, Mention, NodeLog, Severity};
 use crate::monitor::ObservationMeaning;
 use crate::run::{Outcome, Watcher, unfold};
@@ -39,6 +40,13 @@ impl Clue<'_> {
     }
 }
 
+struct RankedDamage<'a> {
+    report: &'a Observation,
+    /// `None` unless a crash has caused the damage.
+    file: Option<HostFile>,
+    clue: Option<Clue<'a>>,
+}
+
 /// The forms of all lines that the servers log in the same seed without faults.
 #[derive(Clone, Debug)]
 pub(super) struct HealthyLog(BTreeSet<String>);
@@ -65,7 +73,7 @@ impl HealthyLog {
     }
 }
 
-struct Cancellable<'a>(&'a dyn Fn() -> bool);
+pub(super) struct Cancellable<'a>(pub(super) &'a dyn Fn() -> bool);
 
 impl Watcher for Cancellable<'_> {
     fn on_event(&mut self, _: Digest) -> bool {
@@ -86,6 +94,35 @@ impl Recording {
                 && operation.start <= message.sent
                 && Some(message.ended) <= operation.end
         })
+    }
+
+    /// The result of a repetition counts most, and then the strongest clue.
+    fn rank_damage<'a>(
+        &'a self,
+        damage: &[(&'a Observation, &FileDamage)],
+        operation: Option<&PlacedOperation>,
+        until: SimTime,
+    ) -> Vec<RankedDamage<'a>> {
+        let unknown = HealthyLog(BTreeSet::new());
+        let healthy = self.healthy_log.as_ref().unwrap_or(&unknown);
+        let lines = self.list_unusual_lines(healthy, SimTime::ZERO..=until);
+
+        let mut ranked = Vec::new();
+        for &(report, damage) in damage {
+            let host = NodeId(self.find_observer(report) as u32);
+            ranked.push(RankedDamage {
+                report,
+                file: damage.is_of_crash.then(|| (host, damage.path.clone())),
+                clue: self.find_clue((report, damage), operation, &lines),
+            });
+        }
+
+        ranked.sort_by_key(|RankedDamage { file, clue, .. }| {
+            let tried = self.damage_trial.as_ref().zip(file.as_ref());
+            let rank = tried.map_or(0, |(trial, file)| trial.rank(file));
+            Reverse((rank, clue.map(Clue::rank)))
+        });
+        ranked
     }
 
     /// `lines` are the lines of the logs that may explain the failure.
@@ -200,12 +237,18 @@ impl Explanation<'_> {
         let earlier = damage.partition_point(|(report, _)| recording.find_time(report) < since);
         damage.rotate_left(earlier);
 
+        let ranked = recording.rank_damage(&damage, first, until);
+        self.keep_suspects(&ranked);
+        if let Some(trial) = &recording.damage_trial {
+            self.add(0, trial.describe(), None);
+        }
+
         // The message about a server that has ended already quotes the damage.
         if is_end_of_server {
             let steps = damage.iter().map(|(report, _)| report.origin.released_in);
             self.steps.extend(steps);
         } else {
-            self.list_damage(&damage, first, until);
+            self.list_damage(&ranked);
         }
 
         let answer = first.and_then(|operation| recording.find_answer(operation));
@@ -217,28 +260,23 @@ impl Explanation<'_> {
         }
     }
 
-    /// The damage with the strongest clue comes first.
-    fn list_damage(
-        &mut self,
-        damage: &[(&Observation, &FileDamage)],
-        operation: Option<&PlacedOperation>,
-        until: SimTime,
-    ) {
-        if damage.is_empty() {
+    /// A single damage needs no ranking.
+    fn keep_suspects(&mut self, ranked: &[RankedDamage<'_>]) {
+        for file in ranked.iter().filter_map(|damage| damage.file.as_ref()) {
+            if ranked.len() > 1 && !self.suspects.contains(file) {
+                self.suspects.push(file.clone());
+            }
+        }
+    }
+
+    fn list_damage(&mut self, ranked: &[RankedDamage<'_>]) {
+        if ranked.is_empty() {
             return;
         }
 
         let recording = self.recording;
-        let unknown = HealthyLog(BTreeSet::new());
-        let healthy = recording.healthy_log.as_ref().unwrap_or(&unknown);
-        let lines = recording.list_unusual_lines(healthy, SimTime::ZERO..=until);
-
-        let find_clue = |one: &(_, _)| (one.0, recording.find_clue(*one, operation, &lines));
-        let mut ranked: Vec<(&Observation, _)> = damage.iter().map(find_clue).collect();
-        ranked.sort_by_key(|(_, clue)| Reverse(clue.map(Clue::rank)));
-
         self.add(0, "Damage to files, as of each restart:".to_owned(), None);
-        for &(report, clue) in ranked.iter().take(MAX_LINES) {
+        for &RankedDamage { report, clue, .. } in ranked.iter().take(MAX_LINES) {
             self.quote_observation(report);
 
             let text = match clue {

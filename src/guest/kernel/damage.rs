@@ -87,6 +87,7 @@ impl Disk {
         Ok(Some(FileDamage {
             text: description,
             path: name,
+            is_of_crash: false,
             lost_writes: Vec::new(),
         }))
     }

@@ -133,3 +133,44 @@ fn error_in_the_log_and_its_damage_come_first() {
     let [error, step] = ["[ERROR]", "step one"].map(|line| lines.find(line).unwrap());
     assert!(error < step, "{text}");
 }
+
+#[test]
+fn repetition_overrules_a_misleading_line_of_the_log() {
+    let script = format!(
+        "if [ -e a ]; then
+            echo '[ERROR] cannot read master.info'; [ $(wc -l <c) = 60 ] || : >set.log
+        else {WRITE_OTHER_FILES}; fi
+        exec $1 serve"
+    );
+    let text = run_script(&script, &describe_fault("crash", CRASH));
+
+    let result = "The failure disappears in a repetition whose crashes spare `data/c` on n0.";
+    assert!(text.contains(result), "{text}");
+    assert!(find_first_damage(&text).contains("`data/c`"), "{text}");
+}
+
+#[test]
+fn repetition_finds_the_lost_name_that_ends_a_server() {
+    let script = format!(
+        "if [ -e a ]; then grep -qs whole current || exit 1
+        else {WRITE_OTHER_FILES}; echo whole >next; mv next current; fi
+        exec $1 serve"
+    );
+    let faults = describe_fault("crash", CRASH);
+    let text = run_script(&script, &faults);
+
+    let (_, spared) = text.split_once("failure disappears").expect(&text);
+    assert!(spared.contains("current` on n0."), "{text}");
+}
+
+#[test]
+fn damage_is_not_blamed_for_a_failure_that_needs_none() {
+    let script =
+        format!("if [ -e a ]; then : >set.log; else {WRITE_OTHER_FILES}; fi; exec $1 serve");
+    let text = run_script(&script, &describe_fault("crash", CRASH));
+
+    assert!(
+        text.contains("The failure remains in a repetition"),
+        "{text}"
+    );
+}

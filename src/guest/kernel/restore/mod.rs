@@ -1,5 +1,7 @@
 //! Makes the real folder of a host equal to what its disk has kept in a crash.
 
+mod spared;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
@@ -12,12 +14,14 @@ use super::folder::OwnFolder;
 use super::real_files::{convert_name, identify, make_node, set_mode, symlink, write_content};
 use crate::base::Draw;
 use crate::guest::scratch::remove_folder;
+use spared::SparedFiles;
 
 impl Disk {
     /// Replaces the real files by those that have survived. No program may run.
     pub(in crate::guest) fn crash(
         &mut self,
         folder: &mut OwnFolder,
+        spared_paths: &[String],
         draws: &mut impl Draw,
     ) -> io::Result<Vec<Loss>> {
         // A database has a thousand files, and a crash changes a few.
@@ -31,7 +35,11 @@ impl Disk {
             }
         }
 
+        let spared = SparedFiles::copy(&self.files, spared_paths);
         let losses = self.files.crash(draws);
+        if let Some(spared) = spared {
+            spared.restore(&mut self.files);
+        }
         self.syncs.forget_failures();
 
         let paths = self.list_paths(folder.path());

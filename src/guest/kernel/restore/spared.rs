@@ -1,0 +1,87 @@
+//! Lets some files survive a crash as programs have seen them, to learn whether their damage matters.
+//!
+//! The crash makes all its draws first, so every other file gets the same damage as without this.
+
+use std::collections::BTreeMap;
+
+use crate::guest::kernel::content::Content;
+use crate::guest::kernel::file_system::{Edit, FOLDER, File, FileId, FileSystem, Name};
+
+pub(super) struct SparedFiles {
+    names: BTreeMap<Name, Option<FileId>>,
+    contents: BTreeMap<FileId, Content>,
+}
+
+impl SparedFiles {
+    /// Call this function before the crash. The `paths` are those of its losses. A lost name is
+    /// spared together with the content of its file.
+    pub(super) fn copy(system: &FileSystem, paths: &[String]) -> Option<Self> {
+        paths.first()?;
+        let is_spared = |path: &[u8]| {
+            paths
+                .iter()
+                .any(|one| *one == String::from_utf8_lossy(path))
+        };
+
+        let mut names = BTreeMap::new();
+        for step in &system.journal {
+            let changes = &step.what.names;
+
+            if changes.last().is_some_and(|((_, name), _)| is_spared(name)) {
+                for (name, _) in changes {
+                    names.insert(name.clone(), system.names.get(name).copied());
+                }
+            }
+        }
+
+        let mut contents = BTreeMap::new();
+        for (id, file) in &system.files {
+            if is_spared(file.path.as_bytes()) || names.values().any(|own| *own == Some(*id)) {
+                contents.insert(*id, read_visible_content(file));
+            }
+        }
+
+        Some(SparedFiles { names, contents })
+    }
+
+    /// Call this function after the crash.
+    pub(super) fn restore(self, system: &mut FileSystem) {
+        for (name, id) in self.names {
+            let Some(id) = id else {
+                system.stored_names.remove(&name);
+                continue;
+            };
+
+            // A folder has only one name.
+            if system.files[&id].mode >> 12 == FOLDER {
+                system.stored_names.retain(|_, other| *other != id);
+            }
+            system.stored_names.insert(name, id);
+        }
+
+        for (id, content) in self.contents {
+            if let Some(file) = system.files.get_mut(&id) {
+                file.stored = content;
+            }
+        }
+
+        system.mount();
+    }
+}
+
+fn read_visible_content(file: &File) -> Content {
+    let mut content = file.stored.clone();
+
+    for edit in &file.unsynced {
+        match &edit.what {
+            Edit::Write { offset, bytes } => content.write(*offset, bytes),
+            Edit::Resize(size) => content.resize(*size),
+        }
+    }
+
+    // No later edit has touched their pages.
+    for (offset, bytes) in &file.failed {
+        content.write(*offset, bytes);
+    }
+    content
+}
