@@ -118,6 +118,10 @@ impl Registry {
 
         let mut outcome = run(seed, watcher);
         judge_failed_start(scenario, &mut outcome, &run, watcher);
+
+        if let Some(kind) = &scenario.private().check.report_first {
+            outcome.put_violation_first(kind);
+        }
         outcome
     }
 

@@ -294,6 +294,11 @@ pub(super) fn format_replay_command(
     command
 }
 
+/// Returns the value of `--set` that selects one of several violations of a run.
+pub(super) fn format_choice_of_kind(kind: &str) -> String {
+    format!("check.report_first={kind}")
+}
+
 pub(super) fn format_shrink_command(
     scenario: &str,
     set: &[String],

@@ -30,6 +30,8 @@ pub struct Cause {
     pub(crate) states: Option<[u64; 2]>,
     /// The time of the audit that has found the violation. The run has gone on after it.
     pub(crate) audited_at: Option<SimTime>,
+    /// True if real servers have failed before the run began, so that none of its events is the cause.
+    pub(crate) precedes_run: bool,
 }
 
 impl Cause {
@@ -46,6 +48,7 @@ impl Cause {
             part: None,
             states: None,
             audited_at: None,
+            precedes_run: false,
         }
     }
 
@@ -82,6 +85,14 @@ impl Cause {
             .and_then(|panic| panic.location.as_deref());
         let name = format!("{}/{}", self.check, location.unwrap_or(self.kind));
         name.replace([',', '"', '\n', '\r'], "_")
+    }
+
+    /// `name` is spelt as in a report, which shortens `order/order` to `order`, or as in a message.
+    pub(crate) fn is_of_kind(&self, name: &str) -> bool {
+        let name = name.trim().replace([',', '"'], "_");
+        let own = self.name_failure_kind();
+
+        own.trim() == name || own == format!("{name}/{name}")
     }
 }
 

@@ -29,6 +29,7 @@
 // * `Outcome` cannot grow, so further results go into `PrivateOutcome`.
 
 mod accounts;
+mod assertions;
 mod cause;
 mod caveats;
 mod consistency;

@@ -19,6 +19,7 @@ use crate::engine::{Counters, InjectionLog};
 use crate::history::{History, HistoryOperation, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::scenario::Scenario;
+use crate::workload::AssertionAccount;
 
 /// The result of one run: its verdict, its history and its figures.
 ///
@@ -138,6 +139,7 @@ pub struct PrivateOutcome {
     /// The call of a handler that never returned.
     pub(crate) endless_call: Option<Box<crate::engine::HandlerCall>>,
     pub(crate) late_failure: Option<LateFailure>,
+    pub(super) assertions: AssertionAccount,
 }
 
 /// The violation of an invariant, the panic or the failed drill after the end of a run. The events of
@@ -223,6 +225,12 @@ impl Outcome {
             mistake.kind == MistakeKind::UndeclaredCheck && mistake.name == check
         };
         !self.mistakes.iter().any(is_undeclared)
+    }
+
+    /// Lists the causes of all violations, in the order of the checks.
+    pub(crate) fn list_violations(&self) -> impl Iterator<Item = &Cause> {
+        let failed = (self.checks.iter()).filter(|check| check.verdict == Verdict::Invalid);
+        failed.flat_map(|check| (self.causes.iter()).filter(|cause| cause.check == check.name))
     }
 
     /// Returns the cause of [`Self::violation`].

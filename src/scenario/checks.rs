@@ -38,6 +38,10 @@ settings! {
         /// Failing runs then end sooner with the same verdict, but the check takes longer. By
         /// default, the history is checked after the run.
         pub stops_at_violation as stop_at_violation: bool = const { false };
+        /// A kind of failure, as `sweep` names it. If a run has this violation beside others, the
+        /// report, the explanation and `shrink` are about this one. By default, they are about the
+        /// first check that fails. The digest and the verdict stay the same.
+        pub report_first: Option<String> = None, KeyKind::Text;
         /// Measurements to collect in every run. Measurements never change the verdict. The
         /// measurement `durability` finds lost writes and dirty reads. The measurement `staleness`
         /// finds stale reads. The measurement `outage` is the longest time in which no operation

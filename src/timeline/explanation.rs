@@ -855,6 +855,9 @@ impl<'a> Explanation<'a> {
     fn explain_assertion(&mut self, check: &CheckResult, cause: Option<&Cause>) {
         let recording = self.recording;
         self.add_claim(check);
+        if cause.is_some_and(|cause| cause.precedes_run) {
+            return;
+        }
 
         let lane = cause
             .and_then(|cause| cause.nodes.first())

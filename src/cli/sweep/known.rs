@@ -1,16 +1,12 @@
 //! The kinds of failure that the user knows, and has set aside with `--known`.
 
 use super::first_failures::shorten_kind_name;
-use crate::check::Verdict;
 use crate::cli::Result;
 use crate::cli::exit_code::format_name_suggestion;
-use crate::monitor::ASSERTIONS;
-use crate::report::palette::escape_for_terminal;
 use crate::report::summary_line::format_violation_reason;
-use crate::run::{Cause, Outcome};
+use crate::run::Outcome;
 use crate::scenario::find_similar_name;
 use crate::sweep::{Ending, Record};
-use crate::workload::FailedAssertion;
 
 #[derive(Default)]
 pub(in crate::cli) struct KnownFailures {
@@ -52,34 +48,23 @@ impl KnownFailures {
             return;
         }
 
-        let checks = outcome.checks.iter();
-        for check in checks.filter(|check| check.verdict == Verdict::Invalid) {
-            let causes = outcome.causes.iter();
-            let mut kinds = causes
-                .filter(|cause| cause.check == check.name)
-                .map(Cause::name_failure_kind);
-
-            if let Some(kind) = kinds.find(|kind| !self.includes_kind(kind)) {
-                record.failure_kind = kind;
-                record.reason = format_violation_reason(check);
-                record.violation_time = check.at;
-                return;
-            }
+        if let Some(cause) = (outcome.list_violations())
+            .find(|cause| !self.includes_kind(&cause.name_failure_kind()))
+            && let Some(check) = outcome.find_violation(cause)
+        {
+            record.failure_kind = cause.name_failure_kind();
+            record.reason = format_violation_reason(&check);
+            record.violation_time = check.at;
         }
+    }
 
-        // The check of assertions names only the first one that has failed.
-        let counters = outcome.protocol_counters.iter();
-        for message in counters.filter_map(|(name, _)| FailedAssertion::of_counter(name)) {
-            let kind = Cause::new(ASSERTIONS.name, message).name_failure_kind();
+    /// True if `record` has a new kind, but the first violation of its run may be a known one.
+    pub(super) fn may_precede(&self, record: &Record) -> bool {
+        let mut checks = self.kinds.iter().filter_map(|kind| kind.split('/').next());
 
-            if !self.includes_kind(&kind) {
-                let reason = format!("{}: the assertion `{message}` has failed", ASSERTIONS.name);
-                record.failure_kind = kind;
-                record.reason = escape_for_terminal(&reason);
-                record.violation_time = None;
-                return;
-            }
-        }
+        record.ending == Ending::Failed
+            && !self.includes(record)
+            && checks.any(|check| check == record.failing_check)
     }
 
     /// Returns a note for each known kind that is not among the `found` ones.

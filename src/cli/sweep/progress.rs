@@ -14,7 +14,8 @@ use crate::base::{ForkedSeed, SimTime, pluralize};
 use crate::check::{Measure, Verdict};
 use crate::cli::execution::{FinishedRun, find_cause_time_of_record, report_nondeterminism};
 use crate::cli::output::{
-    describe_expectation, format_replay_command, format_shrink_command, format_verdict,
+    describe_expectation, format_choice_of_kind, format_replay_command, format_shrink_command,
+    format_verdict,
 };
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
@@ -98,6 +99,8 @@ pub(crate) struct ScenarioSweep<'a> {
     /// The time of the cause, for the first seed of each kind of failure. To record each further
     /// seed would make a sweep with many failures twenty times slower.
     cause_times: BTreeMap<ForkedSeed, SimTime>,
+    /// The new kind of each printed seed whose first violation may be a known one.
+    later_kinds: BTreeMap<ForkedSeed, String>,
     /// It is empty with `--quiet` and `--verbose`, which print each failure at once.
     first_failures: Vec<FirstFailure>,
     /// The number of `first_failures` that stderr has shown during the sweep.
@@ -191,10 +194,8 @@ impl SeedCounts {
     }
 }
 
-/// `shrink` keeps the first violation of a run, but the kind can be that of one behind a known one.
 fn can_shrink(record: &Record) -> bool {
-    let check = &record.failing_check;
-    record.ending == Ending::Failed && !check.is_empty() && record.failure_kind.starts_with(check)
+    record.ending == Ending::Failed && !record.failing_check.is_empty()
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -274,6 +275,7 @@ impl<'a> ScenarioSweep<'a> {
             earlier_folders: earlier.collect(),
             replaced_folders: 0,
             cause_times: BTreeMap::new(),
+            later_kinds: BTreeMap::new(),
             first_failures: Vec::new(),
             announced_failures: 0,
             hangs: BTreeMap::new(),
@@ -415,7 +417,10 @@ impl<'a> ScenarioSweep<'a> {
             return Ok(());
         }
 
-        if is_first_of_new_kind
+        if self.plan.known.may_precede(record) {
+            let kind = shorten_kind_name(&record.failure_kind).to_owned();
+            self.later_kinds.insert(record.forked_seed(), kind);
+        } else if is_first_of_new_kind
             && let Some(cause) = find_cause_time_of_record(&self.subject.scenario, record, session)
         {
             self.cause_times.insert(record.forked_seed(), cause);
@@ -475,8 +480,7 @@ impl<'a> ScenarioSweep<'a> {
             is_regression,
             reason: violation.map_or_else(|| record.reason.clone(), format_lines_of_violation),
             replay: self.format_replay_command(&seed),
-            shrink: (can_shrink(record) && !is_behind_known)
-                .then(|| self.format_shrink_command(&seed)),
+            shrink: can_shrink(record).then(|| self.format_shrink_command(&seed)),
             difference: String::from_utf8_lossy(&difference).into_owned(),
             seed,
         });
@@ -565,7 +569,7 @@ impl<'a> ScenarioSweep<'a> {
         let options = self.plan.options;
         format_replay_command(
             &self.subject.named,
-            &options.set,
+            &self.list_settings(seed),
             seed,
             self.cause_times.get(seed).copied(),
             &options.out,
@@ -574,7 +578,19 @@ impl<'a> ScenarioSweep<'a> {
 
     fn format_shrink_command(&self, seed: &ForkedSeed) -> String {
         let options = self.plan.options;
-        format_shrink_command(&self.subject.named, &options.set, seed, &options.out)
+        let set = self.list_settings(seed);
+        format_shrink_command(&self.subject.named, &set, seed, &options.out)
+    }
+
+    /// Returns the values of `--set` with which a command is about the reported failure of `seed`.
+    fn list_settings(&self, seed: &ForkedSeed) -> Vec<String> {
+        let mut set = self.plan.options.set.clone();
+        set.extend(
+            self.later_kinds
+                .get(seed)
+                .map(|kind| format_choice_of_kind(kind)),
+        );
+        set
     }
 
     pub(super) fn save_run_data(

@@ -68,7 +68,10 @@ pub(super) fn doubt_unread_output(
     let text = match output {
         UnreadOutput::InMemory(line) => {
             let mut reports = parse_line(line).into_iter().flatten();
-            let Some(report) = reports.find(Report::has_failed) else {
+
+            // A buffer keeps the lines that it has written.
+            let is_new = |report: &Report| !account.has_failure(&report.format_name());
+            let Some(report) = reports.find(|report| report.has_failed() && is_new(report)) else {
                 return;
             };
             let name = quote(&report.message);
@@ -155,6 +158,10 @@ impl Report {
         Ok(report)
     }
 
+    fn format_name(&self) -> String {
+        escape_terminal_controls(&self.message).replace('\n', " ")
+    }
+
     fn has_failed(&self) -> bool {
         let is_forbidden = match self.assert_type {
             AssertType::Always => self.condition != Some(true),
@@ -172,7 +179,7 @@ impl Report {
             AssertType::Reachability if self.must_hit => ("reachable", true),
             AssertType::Reachability => ("unreachable", false),
         };
-        let message = escape_terminal_controls(&self.message).replace('\n', " ");
+        let message = self.format_name();
 
         account.has_assertions = true;
         if self.must_hit {

@@ -192,7 +192,15 @@ impl Deployment {
 
     /// Returns a sentence about each assertion in `line`.
     pub(super) fn read_assertions(&self, line: &str, at: SimTime, host: Address) -> Vec<String> {
-        read_assertions(line, (at, host), &mut self.records.borrow_mut().assertions)
+        let account = &mut self.records.borrow_mut().assertions;
+        let sentences = read_assertions(line, (at, host), account);
+
+        match self.phase.get() {
+            Phase::Preparation if !self.is_shown.get() => account.defer_failures("`prepare`"),
+            Phase::Startup if !self.is_shown.get() => account.defer_failures("the startup"),
+            _ => {}
+        }
+        sentences
     }
 
     /// Call this function at the end, while the programs still run.
@@ -203,6 +211,10 @@ impl Deployment {
             for output in probe.take_unread_output().unwrap_or_default() {
                 doubt_unread_output(&output, host, &mut account);
             }
+        }
+
+        if self.is_shown.get() {
+            account.include_earlier_failures();
         }
         account
     }

@@ -12,6 +12,8 @@ pub(crate) struct AssertionAccount {
     pub(crate) requirements: BTreeMap<Requirement, u64>,
     /// The first failure of each assertion, in the order of time.
     pub(crate) failures: Vec<FailedAssertion>,
+    /// Those of the phases before the run wait here until it ends, so that they end no phase.
+    earlier_failures: Vec<FailedAssertion>,
     /// The first of them, if it has kept the run from beginning.
     pub(crate) failure: Option<FailedAssertion>,
     /// Describes the first output that could not be read, and may hide a failure.
@@ -20,7 +22,10 @@ pub(crate) struct AssertionAccount {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct FailedAssertion {
+    /// Is 0 for a failure before the run.
     pub(crate) at: SimTime,
+    /// The name of the phase before the run, if the assertion has failed in one.
+    pub(crate) phase: Option<&'static str>,
     pub(crate) host: Address,
     /// Identifies the assertion.
     pub(crate) message: &'static str,
@@ -38,16 +43,37 @@ impl AssertionAccount {
         message: &str,
         sentence: &str,
     ) {
-        let is_new = self.failures.iter().all(|known| known.message != message);
+        let count = self.earlier_failures.len() + self.failures.len();
 
-        if is_new && self.failures.len() < Self::MAX_FAILURES {
+        if !self.has_failure(message) && count < Self::MAX_FAILURES {
             self.failures.push(FailedAssertion {
                 at,
+                phase: None,
                 host,
                 message: intern(message),
                 sentence: sentence.to_owned(),
             });
         }
+    }
+
+    pub(crate) fn has_failure(&self, message: &str) -> bool {
+        let mut all = self.earlier_failures.iter().chain(&self.failures);
+        all.any(|known| known.message == message)
+    }
+
+    /// The `failures` have occurred in a `phase` before the run.
+    pub(crate) fn defer_failures(&mut self, phase: &'static str) {
+        for failure in self.failures.drain(..) {
+            self.earlier_failures.push(FailedAssertion {
+                at: SimTime::ZERO,
+                phase: Some(phase),
+                ..failure
+            });
+        }
+    }
+
+    pub(crate) fn include_earlier_failures(&mut self) {
+        self.failures.splice(..0, self.earlier_failures.drain(..));
     }
 }
 

@@ -144,6 +144,86 @@ fn known_assertion_does_not_hide_a_new_one() {
 }
 
 #[test]
+fn failure_before_the_run_hides_no_later_one() {
+    let script = "./assert always early true true false; sleep 0.5
+        ./assert always late true true false; sleep 9";
+    let steps = "prepare = ['./assert always prepared true true false']\nform = ['sleep 0.2']";
+    let folder = create_host(script, "exit 1", steps);
+
+    let results = run(&folder);
+    assert_eq!(results["program"]["failure_kind"], "assertions/prepared");
+    assert_eq!(find_check(&results, "workload").0, "invalid");
+
+    let (_, detail) = find_check(&results, "assertions");
+    let lines = Vec::from_iter(detail.lines());
+    let expected = [
+        ("during `prepare`: on n0", "prepared"),
+        ("also during the startup: on n0", "early"),
+        ("also at 0.", "late"),
+    ];
+    assert_eq!(lines.len(), expected.len(), "{detail}");
+
+    for (line, (start, name)) in lines.into_iter().zip(expected) {
+        assert!(line.starts_with(start) && line.contains(name), "{detail}");
+    }
+
+    let known = "--allow-known --known assertions/prepared --known assertions/early";
+    let text = folder.atropos(&format!("sweep test.toml --seeds 0..1 {known}"));
+    assert!(text.with(1).out.contains("\nassertions/late in 1 seed"));
+}
+
+#[test]
+#[ignore = "slow tier"]
+fn commands_of_a_sweep_follow_the_failure_behind_a_known_one() {
+    let script = "./assert always old true true false
+        [ -e started ] && ./assert always new true true false; touch started; sleep 9";
+    let faults = [
+        describe_fault("pause", "target = 0; at = '150ms'; for = '20ms'"),
+        describe_fault("kill", "target = 0; at = '300ms'; for = '20ms'"),
+    ];
+    let folder = create_host(script, "", &faults.concat());
+
+    let sweep = folder.atropos("sweep test.toml --seeds 0..1 --known assertions/old");
+    let find_command = |name: &str| {
+        let start = sweep
+            .out
+            .find(&format!("{name} test.toml"))
+            .expect(&sweep.out);
+        sweep.out[start..].lines().next().unwrap().to_owned()
+    };
+
+    let replay = parse_results(&folder.atropos(&(find_command("replay") + " --json")));
+    assert_eq!(replay["program"]["failure_kind"], "assertions/new");
+
+    // Only the new failure needs a fault.
+    for (command, kind, faults) in [
+        ("shrink test.toml".to_owned(), "assertions/old", 0),
+        (find_command("shrink"), "assertions/new", 1),
+    ] {
+        let ended = folder.atropos(&format!("{command} --effort 6 --json"));
+        let report = parse_results(&ended.with(0));
+        assert_eq!(report["kind"], kind);
+        assert_eq!(report["shrunk"]["faults"], faults);
+
+        let again = folder.atropos("run results/test/shrunk-0x0/scenario.toml --json");
+        assert_eq!(parse_results(&again)["program"]["failure_kind"], kind);
+    }
+}
+
+#[test]
+fn chosen_violation_comes_first_in_the_same_run() {
+    let folder = create_host("./assert always m true true false; sleep 9", "exit 1", "");
+    let usual = run(&folder);
+
+    let command = "run test.toml --json --set check.report_first=workload/failed-test";
+    let chosen = parse_results(&folder.atropos(command).with(1));
+
+    assert_eq!(usual["program"]["failure_kind"], "assertions/m");
+    assert_eq!(chosen["program"]["failure_kind"], "workload/failed-test");
+    assert_eq!(chosen["digest"], usual["digest"]);
+}
+
+#[test]
 fn first_failure_does_not_hide_the_others() {
     let script = "./assert sometimes rare true false false
         for name in first first second; do sleep 0.1; ./assert always $name true true false; done; sleep 9";
