@@ -42,6 +42,8 @@ pub(super) enum CaveatKind {
     RestartedProcess,
     FailedShutdown,
     ClientWarning,
+    FailedClient,
+    StrayOutput,
     MissingFlush,
     FaultCutShort,
     IgnoredValueSize,

@@ -1,4 +1,4 @@
-//! Tells a start of real servers that fails in some seeds from one that can never succeed.
+//! Tells a start or a client that fails in some seeds from one that can never succeed.
 //!
 //! The first is the result of its seed, and the second is a mistake in the scenario. The same few
 //! seeds decide in each command, so the result of a seed does not depend on its sweep or shard.
@@ -16,77 +16,96 @@ use crate::scenario::Scenario;
 /// If two of three starts fail, one of so many succeeds with a chance of 96 %.
 const FIRST_SEEDS: u64 = 8;
 
-#[derive(Clone, Copy)]
-enum FailedStart {
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Failure {
     /// A server has ended before the cluster was ready. This is a violation.
-    OfServer,
-    /// A client or a command was refused before the first request. The run has no verdict.
-    Refused,
+    StartOfServer,
+    /// A native node has exited before it has read any input. This is a violation.
+    StartOfProgram,
+    /// A client or a command of servers was refused before the first request. The run has no verdict.
+    RefusedStart,
+    /// A client of servers has failed after the first request. The run has no verdict.
+    Client,
 }
 
-/// Leaves a refusal in `outcome` only if none of the first seeds starts. `run` runs `scenario`.
+/// Leaves a refusal in `outcome` only if all of the first seeds fail too. `run` runs `scenario`.
 pub(crate) fn judge_failed_start(
     scenario: &Scenario,
     outcome: &mut Outcome,
     run: &dyn Fn(Seed, &mut dyn Watcher) -> Outcome,
     watcher: &mut dyn Watcher,
 ) {
-    /// The fingerprints of the scenarios that have started in this process.
-    static STARTED: Mutex<BTreeSet<u64>> = Mutex::new(BTreeSet::new());
-    let started = || STARTED.lock().unwrap_or_else(PoisonError::into_inner);
+    /// The fingerprints of scenarios, each with a failure that one of its seeds has avoided.
+    static AVOIDED: Mutex<BTreeSet<(u64, Failure)>> = Mutex::new(BTreeSet::new());
+    let avoided = || AVOIDED.lock().unwrap_or_else(PoisonError::into_inner);
 
-    let failure = find_failed_start(outcome).filter(|_| scenario.servers().is_some());
-    let Some(failure) = failure else {
+    let Some(failure) = find_failure(scenario, outcome) else {
         return;
     };
 
     // A refusal can have a new cause, such as a full disk, so an earlier start proves nothing.
-    let fingerprint = scenario.fingerprint().value();
-    if matches!(failure, FailedStart::OfServer) && started().contains(&fingerprint) {
-        return;
-    }
+    let key = (scenario.fingerprint().value(), failure);
+    let is_known = failure != Failure::RefusedStart && avoided().contains(&key);
 
     let mut trial = Trial {
+        is_cut: !watcher.on_hidden_event(),
         outer: watcher,
-        is_cut: false,
     };
-    let mut others = (0..FIRST_SEEDS)
-        .map(Seed)
-        .filter(|seed| *seed != outcome.seed);
-    let can_start = others.any(|seed| {
-        let (other, _) = Inspection::default().apply(|| run(seed, &mut trial));
-        find_failed_start(&other).is_none()
-    });
+    let gets_further = |seed| {
+        if trial.is_cut {
+            return true;
+        }
 
+        let (other, _) = Inspection::default().apply(|| run(seed, &mut trial));
+        match find_failure(scenario, &other) {
+            Some(Failure::Client) => failure != Failure::Client,
+            other => other.is_none(),
+        }
+    };
+
+    let seeds = (0..FIRST_SEEDS).map(Seed);
+    let is_avoidable = is_known || seeds.filter(|seed| *seed != outcome.seed).any(gets_further);
     if trial.is_cut {
         return;
     }
-    if can_start {
-        started().insert(fingerprint);
+    if is_avoidable {
+        avoided().insert(key);
     }
 
-    match failure {
-        FailedStart::OfServer if !can_start => refuse_scenario(outcome),
-        FailedStart::Refused if can_start => set_refusal(outcome, None),
-        FailedStart::OfServer | FailedStart::Refused => {}
+    match (failure, is_avoidable) {
+        (Failure::StartOfServer, false) => {
+            let remedy = "check the command and its files, or set `restart_after`";
+            refuse_scenario(outcome, remedy);
+        }
+        (Failure::StartOfProgram, false) => refuse_scenario(outcome, "check its command"),
+        (Failure::RefusedStart | Failure::Client, true) => set_refusal(outcome, None),
+        _ => {}
     }
 }
 
-fn find_failed_start(outcome: &Outcome) -> Option<FailedStart> {
+fn find_failure(scenario: &Scenario, outcome: &Outcome) -> Option<Failure> {
     let program = outcome.program.as_ref()?;
+    let has_servers = || scenario.servers().is_some();
+
     if program.refusal.is_some() {
-        return (program.clients.sent_requests == 0).then_some(FailedStart::Refused);
+        return match program.clients.sent_requests {
+            0 => has_servers().then_some(Failure::RefusedStart),
+            _ => program.has_failed_client.then_some(Failure::Client),
+        };
     }
 
     let cause = outcome.cause()?;
-    ((cause.check, cause.kind) == (PROGRAM_CHECK, "setup")).then_some(FailedStart::OfServer)
+    match (cause.check, cause.kind) {
+        (PROGRAM_CHECK, "setup") if has_servers() => Some(Failure::StartOfServer),
+        (PROGRAM_CHECK, "start") => Some(Failure::StartOfProgram),
+        _ => None,
+    }
 }
 
-fn refuse_scenario(outcome: &mut Outcome) {
+fn refuse_scenario(outcome: &mut Outcome, remedy: &str) {
     let detail = outcome.violation().and_then(|check| check.detail.clone());
     let refusal = format!(
-        "{}\nnone of the seeds 0..{FIRST_SEEDS} starts: check the command and its files, or set \
-         `restart_after`",
+        "{}\nnone of the seeds 0..{FIRST_SEEDS} starts: {remedy}",
         detail.unwrap_or_default()
     );
     set_refusal(outcome, Some(refusal));

@@ -38,8 +38,6 @@ const AVAILABILITY: CheckSpec = CheckSpec {
 const MIN_FAILED_REQUESTS: u64 = 10;
 /// A fifth of the compare-and-sets of a written register succeed, so fewer can conflict by chance.
 const MIN_CONFLICTS: u64 = 100;
-/// The client of a server begins the `text` of an error with this mark to get a warning.
-const WARNING_MARK: &str = "warning: ";
 
 /// The figures and logs that only the run of a program has.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -57,6 +55,8 @@ pub struct ProgramReport {
     pub(crate) is_complete: bool,
     /// The reason why a program cannot be simulated. Such a run has ended early, and is not judged.
     pub(crate) refusal: Option<String>,
+    /// True if a client program has caused `refusal`, and no limit of its runner.
+    pub(super) has_failed_client: bool,
     /// Says which program has reached a limit of the real machine, and so has ended the run.
     reached_limit: Option<String>,
     /// With the name of the program.
@@ -84,6 +84,7 @@ impl ProgramReport {
             client_logs: Vec::new(),
             is_complete: false,
             refusal,
+            has_failed_client: false,
             reached_limit: None,
             held_output: None,
             assertions: AssertionAccount::default(),
@@ -97,6 +98,11 @@ impl ProgramReport {
 
     pub(crate) fn with_assertions(mut self, assertions: AssertionAccount) -> Self {
         self.assertions = assertions;
+        self
+    }
+
+    pub(crate) fn with_failed_client(mut self, has_failed_client: bool) -> Self {
+        self.has_failed_client = has_failed_client;
         self
     }
 
@@ -185,6 +191,14 @@ impl ProgramReport {
             outcome.causes.clear();
             outcome.checks =
                 vec![outcome.record_report(REQUESTS.name, CheckReport::unknown(refusal.clone()))];
+
+            // Otherwise a sweep would only count the run as `unknown`.
+            if self.has_failed_client {
+                let text = "a client program has failed, so the servers were not judged";
+                let caveats = &mut outcome.private_mut().caveats;
+                caveats.add_about_programs(scenario, (CaveatKind::FailedClient, text.to_owned()));
+            }
+
             outcome.program = Some(Box::new(self));
             return;
         }
@@ -315,10 +329,18 @@ impl ProgramReport {
             warnings.extend(text.clone().map(|text| (kind, text)));
         }
 
-        let errors = self.clients.errors.values();
-        let mut marked = errors.filter_map(|text| text.strip_prefix(WARNING_MARK));
-        if let Some(first) = marked.next() {
-            let count = pluralize(marked.count() as u64 + 1, "operation", "operations");
+        let banner = servers.banner.as_ref().filter(|_| !servers.was_ready());
+        if let Some(line) = servers.stray_line.as_ref().or(banner) {
+            let text = format!(
+                "the client program has printed `{line}`, which is no answer: expected one object \
+                 in JSON; print everything else to stderr"
+            );
+            warnings.push((CaveatKind::StrayOutput, text));
+        }
+
+        if let Some(marked) = &self.clients.warnings {
+            let first = &marked.example;
+            let count = pluralize(marked.count, "operation", "operations");
             let text = format!("the client program has left {count} without a result: {first}");
             warnings.push((CaveatKind::ClientWarning, text));
         }

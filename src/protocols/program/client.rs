@@ -172,13 +172,17 @@ impl ClientPool {
         let describe = || format!("{src} answered {}", shorten_message(body));
 
         let is_error = matches!(answer, Answer::Conflict | Answer::Refused | Answer::Unknown);
-        if is_error
-            && let Some(text) = response.and_then(|one| one.parse_body().get::<String>("text"))
-        {
-            account.errors.insert(
-                pending.index,
-                text.chars().take(MAX_ERROR_CHARACTERS).collect(),
-            );
+        if is_error && let Some(error) = response.map(Envelope::parse_body) {
+            let text = error.get::<String>("text");
+            let text = text.map(|text| String::from_iter(text.chars().take(MAX_ERROR_CHARACTERS)));
+
+            if error.get("warning") == Some(true) {
+                let example = || text.clone().unwrap_or_else(describe);
+                OmittedResponses::add(&mut account.warnings, pending.index, example);
+            }
+            account
+                .errors
+                .extend(text.map(|text| (pending.index, text)));
         }
 
         match answer {

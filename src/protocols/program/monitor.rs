@@ -54,6 +54,8 @@ pub(in crate::protocols) enum Failure {
         name: String,
         cause: GuestFailure,
     },
+    /// A native node has exited in its first start, before it has read any input.
+    Start(String),
     Setup(String),
     /// Too many messages, although each turn ends.
     Storm(String),
@@ -95,6 +97,7 @@ impl Failure {
             },
             Failure::Storm(_) => "flood",
             Failure::Output { .. } => "bad-output",
+            Failure::Start(_) => "start",
             Failure::Setup(_) => "setup",
         }
     }
@@ -105,7 +108,7 @@ impl fmt::Display for Failure {
         match self {
             Failure::Guest(failure) => write!(f, "{failure}"),
             Failure::Server { name, cause } => write!(f, "runs `{name}`, which {cause}"),
-            Failure::Setup(text) | Failure::Storm(text) => f.write_str(text),
+            Failure::Start(text) | Failure::Setup(text) | Failure::Storm(text) => f.write_str(text),
             Failure::Output { line, why } => {
                 write!(f, "printed `{}`: {why}", shorten_message(line))
             }
@@ -122,6 +125,8 @@ pub(in crate::protocols) struct ProgramRecords {
     pub(in crate::protocols) client_logs: Vec<NodeLog>,
     /// The reason why a program cannot be simulated.
     pub(in crate::protocols) refusal: Option<String>,
+    /// True if a client program has caused `refusal`, and no limit of its runner.
+    pub(in crate::protocols) has_failed_client: bool,
     /// Says which program has reached a limit of the real machine.
     pub(in crate::protocols) reached_limit: Option<String>,
     pub(in crate::protocols) assertions: AssertionAccount,

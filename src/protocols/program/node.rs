@@ -359,10 +359,9 @@ impl ProgramNode {
 
         match (failure, result) {
             (Some(failure), _) => return self.fail(failure, ctx),
-            // No message can have caused this, so the command is wrong.
+            // No message can have caused this, so the command may be wrong.
             (None, Err(failure @ GuestFailure::EndedUnread(_))) if self.is_first_start => {
-                let refusal = GuestFailure::Refused(format!("{failure}: check its command"));
-                return self.fail(Failure::Guest(refusal), ctx);
+                return self.fail(Failure::Start(failure.to_string()), ctx);
             }
             (None, Err(failure)) => return self.fail(Failure::Guest(failure), ctx),
             (None, Ok(deadline)) => self.sleep_until(deadline, ctx),

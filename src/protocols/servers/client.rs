@@ -201,6 +201,7 @@ impl ServerClient {
         let addresses = (0..nodes).map(|node| find_ip_address(NodeId(node).into()).to_string());
         let init = json!({
             "type": "init",
+            "workload": self.workload.cluster.config.workload.to_string(),
             "client": ctx.id().0,
             "host": format!("n{}", ctx.id().0 % nodes),
             "hosts": Vec::from_iter((0..nodes).map(|node| format!("n{node}"))),
@@ -263,8 +264,10 @@ impl ServerClient {
                 records.client_logs[ctx.id().index()].push(ctx.now(), &format!("thread {call}"));
             }
             HostEvent::Output(_, Output::Send(line)) if !line.trim().is_empty() => {
-                if let Err(why) = self.accept_line(&line, ctx) {
-                    self.refuse(&format!("printed `{}`: {why}", shorten_message(&line)), ctx);
+                if !self.is_message(&line) {
+                    self.keep_text(&line, ctx);
+                } else if let Err(why) = self.accept_line(&line, ctx) {
+                    self.fail(&format!("printed `{}`: {why}", shorten_message(&line)), ctx);
                 }
             }
             HostEvent::Output(_, Output::Unflushed(is_unflushed)) => {
@@ -281,7 +284,10 @@ impl ServerClient {
                 let mut records = self.deployment.records.borrow_mut();
                 records.reached_limit.get_or_insert(text);
             }
-            HostEvent::Ended(_, failure, _) => self.refuse(&failure.to_string(), ctx),
+            HostEvent::Ended(_, failure, _) if failure.is_usage_error() => {
+                self.refuse(&failure.to_string(), ctx);
+            }
+            HostEvent::Ended(_, failure, _) => self.fail(&failure.to_string(), ctx),
             HostEvent::Disk(DiskEvent::Sync(_)) => {
                 if let Some(host) = &mut self.host {
                     host.end_sync(SyncOutcome::Durable);
@@ -312,6 +318,26 @@ impl ServerClient {
 
         let response = json!({ "type": "test_ok", "exit_code": code });
         self.accept_response(&response.to_string(), ctx);
+    }
+
+    /// Libraries print on stdout when they are loaded, and some of them log in JSON.
+    fn is_message(&self, line: &str) -> bool {
+        let lacks_type = |body: Body<'_>| body.value("type").is_none();
+        let is_banner = !self.is_ready && Body::parse(line).is_some_and(lacks_type);
+
+        line.trim_start().starts_with('{') && !is_banner
+    }
+
+    /// The line can also be a malformed answer, so the report needs it.
+    fn keep_text(&mut self, line: &str, ctx: &Context) {
+        self.log(line, ctx);
+
+        let account = &mut *self.deployment.account.borrow_mut();
+        let first = match self.is_ready {
+            true => &mut account.stray_line,
+            false => &mut account.banner,
+        };
+        first.get_or_insert_with(|| shorten_message(line));
     }
 
     fn accept_line(&mut self, line: &str, ctx: &mut Context) -> Result<(), String> {
@@ -428,6 +454,15 @@ impl ServerClient {
         let mut records = self.deployment.records.borrow_mut();
         records.client_logs[ctx.id().index()].push(ctx.now(), &line);
         self.stderr.push_remark(ctx.now(), &line);
+    }
+
+    /// The program itself is at fault, which another seed may avoid.
+    fn fail(&mut self, reason: &str, ctx: &Context) {
+        let mut records = self.deployment.records.borrow_mut();
+        records.has_failed_client |= records.refusal.is_none();
+        drop(records);
+
+        self.refuse(reason, ctx);
     }
 
     /// A broken client says nothing about the servers.

@@ -23,6 +23,8 @@ pub(crate) struct ClientAccount {
     pub(crate) unreadable: Option<OmittedResponses>,
     /// The `text` of each error, by the position of its operation among all invocations.
     pub(crate) errors: BTreeMap<usize, String>,
+    /// The errors with the field `warning`. The example is the `text`.
+    pub(crate) warnings: Option<OmittedResponses>,
     /// With the name of the program that has first stopped answering.
     pub(crate) silence: Option<(Silence, String)>,
 }
@@ -150,6 +152,10 @@ pub(crate) struct ServerAccount {
     pub(crate) mapped_file: Option<String>,
     /// The warning about the first process that has failed after SIGTERM.
     pub(crate) failed_shutdown: Option<String>,
+    /// The first line of text that a client has printed on stdout before `init_ok`.
+    pub(crate) banner: Option<String>,
+    /// The first such line after `init_ok`.
+    pub(crate) stray_line: Option<String>,
     /// The ends of the log files on each host that has any.
     pub(crate) log_files: Vec<(NodeId, String)>,
     pub(crate) dead_servers: Vec<DeadServer>,

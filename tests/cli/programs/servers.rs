@@ -604,9 +604,15 @@ fn broken_client_is_never_a_violation() {
             "the client program of c0 exited with the code 1",
         ),
         (
-            "echo hello; sleep 9",
+            "echo {hello}; sleep 9",
             2,
-            "printed `hello`: expected one object in JSON",
+            "printed `{hello}`: expected one object in JSON",
+        ),
+        ("echo hello; sleep 99", 3, "has printed `hello`, which is"),
+        (
+            &format!("{READY} read line; echo ok; sleep 99"),
+            3,
+            "has printed `ok`, which is",
         ),
         (
             "echo '{\"type\": \"leader\", \"host\": \"n7\"}'; sleep 9",

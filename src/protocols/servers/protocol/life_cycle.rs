@@ -11,6 +11,7 @@ use super::failed_assertions::add_assertions;
 use super::prepared_disks::{Prepared, find_or_prepare};
 use crate::base::keys::Settings;
 use crate::base::{Digest, Seed, SimTime};
+use crate::check::Verdict;
 use crate::guest::ServerConfig;
 use crate::protocols::program::client::{ClientPool, MaelstromClient};
 use crate::protocols::program::cluster::Cluster;
@@ -32,11 +33,15 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
 
     let preparation = || scenario.isolate_hosts(config.ready_timeout);
     let prepare = || prepare_disks(&preparation(), watcher);
-    let Some(prepared) = find_or_prepare(scenario, prepare) else {
-        let scenario = preparation();
-        let phases = Phases::new(&scenario, Phase::Preparation, Prepared::default());
-        let outcome = phases.show(&scenario, SEED_OF_PREPARATION, watcher);
-        return Outcome { seed, ..outcome };
+    let prepared = match find_or_prepare(scenario, prepare) {
+        Ok(prepared) => prepared,
+        Err(IncompletePhase::Interrupted(outcome)) => return Outcome { seed, ..*outcome },
+        Err(IncompletePhase::Failed) => {
+            let scenario = preparation();
+            let phases = Phases::new(&scenario, Phase::Preparation, Prepared::default());
+            let outcome = phases.show(&scenario, SEED_OF_PREPARATION, watcher);
+            return Outcome { seed, ..outcome };
+        }
     };
 
     let awaits_clients = config.await_ready && scenario.clients.clients > 0;
@@ -46,26 +51,40 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
 
     let startup = scenario.without_faults(config.ready_timeout);
     let phases = Phases::new(scenario, Phase::Startup, prepared.clone());
-    let Some(outcome) = phases.complete(&startup, seed, watcher) else {
-        drop(phases);
-        return Phases::new(scenario, Phase::Startup, prepared).show(&startup, seed, watcher);
+    let outcome = match phases.complete(&startup, seed, watcher) {
+        Ok(outcome) => outcome,
+        Err(IncompletePhase::Interrupted(outcome)) => return *outcome,
+        Err(IncompletePhase::Failed) => {
+            drop(phases);
+            return Phases::new(scenario, Phase::Startup, prepared).show(&startup, seed, watcher);
+        }
     };
 
     phases.deployment.begin_run(outcome.ended);
     phases.show(scenario, seed, watcher)
 }
 
-fn prepare_disks(scenario: &Scenario, watcher: &mut dyn Watcher) -> Option<Prepared> {
+fn prepare_disks(
+    scenario: &Scenario,
+    watcher: &mut dyn Watcher,
+) -> Result<Prepared, IncompletePhase> {
     let phases = Phases::new(scenario, Phase::Preparation, Prepared::default());
     phases.complete(scenario, SEED_OF_PREPARATION, watcher)?;
 
     let machines = phases.deployment.machines.iter();
     let images = machines.map(|machine| machine.borrow().host.as_ref()?.take_image().ok());
+    let images: Option<_> = images.collect();
 
-    Some(Prepared {
-        images: images.collect::<Option<_>>()?,
+    Ok(Prepared {
+        images: images.ok_or(IncompletePhase::Failed)?,
         assertions: phases.deployment.take_assertions(),
     })
+}
+
+enum IncompletePhase {
+    Failed,
+    /// A repetition would end at once, so this outcome has the logs. It has no verdict.
+    Interrupted(Box<Outcome>),
 }
 
 /// What the phases of one run share.
@@ -102,18 +121,33 @@ impl Phases {
         }
     }
 
-    /// Simulates a phase before the run. Returns `None` unless it reaches its goal without a failure.
+    /// Simulates a phase before the run. It must reach its goal without a failure.
     fn complete(
         &self,
         scenario: &Scenario,
         seed: Seed,
         outer: &mut dyn Watcher,
-    ) -> Option<Outcome> {
+    ) -> Result<Outcome, IncompletePhase> {
         let simulation = self.create_simulation(scenario).without_extra_time();
         let outcome = simulation.run(scenario, seed, &mut HiddenPhase(outer));
 
         let has_failed = outcome.violation().is_some() || self.deployment.records.borrow().is_cut();
-        (self.deployment.is_phase_complete() && !has_failed).then_some(outcome)
+        if self.deployment.is_phase_complete() && !has_failed {
+            return Ok(outcome);
+        }
+
+        // An interrupt ends the current turn with a failure, so only the watcher knows the cause.
+        if outer.on_hidden_event() || outer.describe_reached_limit().is_some() {
+            return Err(IncompletePhase::Failed);
+        }
+
+        Err(IncompletePhase::Interrupted(Box::new(Outcome {
+            verdict: Verdict::Unknown,
+            checks: Vec::new(),
+            causes: Vec::new(),
+            program: Some(Box::new(self.create_report())),
+            ..outcome
+        })))
     }
 
     /// Simulates the current phase as the run.
@@ -166,6 +200,7 @@ impl Phases {
             logs,
             client_logs,
             mut refusal,
+            has_failed_client,
             mut reached_limit,
             is_phase_complete,
             ..
@@ -181,6 +216,7 @@ impl Phases {
         ProgramReport::new(clients, deployment.segments.get(), logs, refusal)
             .with_servers(deployment.take_account(), client_logs)
             .with_assertions(assertions)
+            .with_failed_client(has_failed_client)
             .with_reached_limit(reached_limit)
             .with_held_output(self.cluster.find_held_output())
     }

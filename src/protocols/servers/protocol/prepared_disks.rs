@@ -22,15 +22,14 @@ pub(super) struct Prepared {
     pub(super) assertions: AssertionAccount,
 }
 
-/// Returns `None` if `prepare` fails.
-pub(super) fn find_or_prepare(
+pub(super) fn find_or_prepare<E>(
     scenario: &Scenario,
-    prepare: impl FnOnce() -> Option<Prepared>,
-) -> Option<Prepared> {
+    prepare: impl FnOnce() -> Result<Prepared, E>,
+) -> Result<Prepared, E> {
     static KNOWN: Mutex<VecDeque<(String, Prepared)>> = Mutex::new(VecDeque::new());
 
     let Some(key) = describe_inputs(scenario) else {
-        return Some(Prepared::default());
+        return Ok(Prepared::default());
     };
 
     // Other threads wait, because they usually need the same disks.
@@ -47,7 +46,7 @@ pub(super) fn find_or_prepare(
         bytes <= MAX_BYTES
     });
     known.push_front((key, prepared.clone()));
-    Some(prepared)
+    Ok(prepared)
 }
 
 /// Returns all that the preparation depends on, or `None` if no host has anything to prepare.

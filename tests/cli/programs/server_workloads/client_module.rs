@@ -86,11 +86,30 @@ fn output_of_libraries_goes_to_the_log() {
     let Some(folder) = create_folder() else {
         return;
     };
-    run_habit(&folder, "prints", "lin-kv").with(0);
+    let results = parse_results(&run_habit(&folder, "prints", "lin-kv").with(0));
+    assert!(results["warnings"].is_null(), "{results}");
 
     let log = folder.read(LOG);
-    for line in ["Assertion output", "driver is loaded", "has connected"] {
+    for line in [
+        "Assertion output",
+        "logger is set up",
+        "driver is loaded",
+        "has connected",
+    ] {
         assert!(log.contains(line), "{log}");
+    }
+}
+
+#[test]
+fn read_before_the_first_add_knows_its_workload() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+
+    // No method and no result shows whether this client has a set or a counter.
+    for workload in ["g-set", "g-counter"] {
+        let results = parse_results(&run_habit(&folder, "reads-none", workload));
+        assert_eq!(results["operations"]["fail"], 0, "{workload}");
     }
 }
 

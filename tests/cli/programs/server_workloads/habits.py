@@ -6,6 +6,7 @@ import sys
 habit = sys.argv[1]
 if habit == "prints":
     print('Assertion output will be sent to: "sdk.jsonl"\n')
+    print('{"level": "info", "message": "the logger is set up"}', flush=True)
     print("the driver is loaded")
 
 from atropos_client import serve
@@ -26,6 +27,8 @@ class Client:
             os.write(1, b"a library in C has connected\n")
 
     def read(self, key=None):
+        if habit == "reads-none":
+            return None
         if key is None:
             return scan()
 
