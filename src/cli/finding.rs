@@ -2,16 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::Write as _;
+use std::io::{BufRead, BufReader, Write as _};
 use std::path::{Path, PathBuf};
+
+use sha2::{Digest, Sha256};
 
 use super::Result;
 use super::results_folder::{find_log_files, list_errors};
 use super::scenario_file::ReferencedFiles;
-use super::sha256::hash_with_sha256;
 use super::shrink::copy_referenced_files;
 use crate::base::keys::ProgramFile;
-use crate::guest::NodeLog;
+use crate::guest::{NodeLog, UsedFiles};
 use crate::history::write_jsonl_with_errors;
 use crate::report::palette::is_invisible_control_character;
 use crate::report::{FileBatch, remove_old_files};
@@ -21,7 +22,8 @@ use crate::scenario::toml_strings::{replace_strings, unfold_strings};
 
 pub(super) const FOLDER: &str = "finding";
 const MAX_VERSION_LINES: usize = 6;
-const OWN_FILES: [&str; 3] = ["scenario.toml", "history.jsonl", "README.md"];
+const LOADED_FILES: &str = "loaded.sha256";
+const OWN_FILES: [&str; 4] = ["scenario.toml", "history.jsonl", "README.md", LOADED_FILES];
 
 pub(super) struct Finding<'a> {
     pub(super) scenario: &'a Scenario,
@@ -30,8 +32,7 @@ pub(super) struct Finding<'a> {
     pub(super) files: &'a ReferencedFiles,
     pub(super) run: &'a Outcome,
     pub(super) explanation: &'a [String],
-    /// The executables and scripts that have run.
-    pub(super) started_files: &'a BTreeSet<PathBuf>,
+    pub(super) used_files: &'a UsedFiles,
 }
 
 /// The copies of the programs of a scenario.
@@ -64,6 +65,12 @@ impl Finding<'_> {
 
         let page = self.describe(&copies);
         batch.write("README.md", |out| out.write_all(page.as_bytes()))?;
+
+        // An interpreter loads hundreds of files, which would fill the page.
+        let loaded = copies.list_hashes_of_other_files(&self.used_files.loaded);
+        batch.write(LOADED_FILES, |out| {
+            (loaded.iter()).try_for_each(|line| writeln!(out, "{}", escape_controls(line)))
+        })?;
 
         let mut logs = BTreeSet::new();
         for (name, log) in self.run.program.iter().flat_map(|one| one.list_log_files()) {
@@ -106,7 +113,7 @@ impl Finding<'_> {
 
         let programs = copies.sources.iter();
         let programs = Vec::from_iter(programs.filter_map(|(name, path)| format_hash(name, path)));
-        let installed = self.list_hashes_of_installed_files(copies);
+        let installed = copies.list_hashes_of_other_files(&self.used_files.started);
 
         let mut versions = vec![format!("atropos {}", env!("CARGO_PKG_VERSION"))];
         versions.extend(self.list_lines_with_versions());
@@ -133,6 +140,7 @@ impl Finding<'_> {
              {programs}\n\
              These other executables and scripts have run:\n\n\
              {installed}\n\
+             `{LOADED_FILES}` has the libraries and the other files that they have read.\n\n\
              ## Versions\n\n\
              These are the version of atropos, and any lines in which the servers name theirs:\n\n\
              {versions}\n\
@@ -144,15 +152,6 @@ impl Finding<'_> {
             installed = quote_as_block(installed.iter().map(String::as_str)),
             versions = quote_as_block(versions.iter().map(String::as_str)),
         )
-    }
-
-    fn list_hashes_of_installed_files(&self, copies: &Copies) -> Vec<String> {
-        let resolve = |path: &PathBuf| fs::canonicalize(path).ok();
-        let copied = BTreeSet::from_iter(copies.sources.values().filter_map(resolve));
-        let started = BTreeSet::from_iter(self.started_files.iter().filter_map(resolve));
-
-        let format = |path: &PathBuf| format_hash(&path.to_string_lossy(), path);
-        started.difference(&copied).filter_map(format).collect()
     }
 
     fn list_lines_with_versions(&self) -> Vec<String> {
@@ -197,6 +196,16 @@ impl Copies {
         copies
     }
 
+    /// Omits the `files` that have a copy.
+    fn list_hashes_of_other_files(&self, files: &BTreeSet<PathBuf>) -> Vec<String> {
+        let resolve = |path: &PathBuf| fs::canonicalize(path).ok();
+        let copied = BTreeSet::from_iter(self.sources.values().filter_map(resolve));
+        let files = BTreeSet::from_iter(files.iter().filter_map(resolve));
+
+        let format = |path: &PathBuf| format_hash(&path.to_string_lossy(), path);
+        files.difference(&copied).filter_map(format).collect()
+    }
+
     /// A file and a package cannot share a name either.
     fn is_taken(&self, name: &str) -> bool {
         let mut taken = self.sources.keys().map(String::as_str).chain(OWN_FILES);
@@ -220,9 +229,17 @@ pub(super) fn list_program_sources(file: &ProgramFile) -> Vec<(String, PathBuf)>
         .collect()
 }
 
+/// Returns the line that `sha256sum` prints, so that a reader without atropos can verify the file.
 fn format_hash(name: &str, path: &Path) -> Option<String> {
-    let hash = fs::File::open(path).and_then(hash_with_sha256).ok()?;
-    Some(format!("{hash}  {name}"))
+    let mut file = BufReader::new(fs::File::open(path).ok()?);
+    let mut hash = Sha256::new();
+
+    while let bytes @ [_, ..] = file.fill_buf().ok()? {
+        let count = bytes.len();
+        hash.update(bytes);
+        file.consume(count);
+    }
+    Some(format!("{:x}  {name}", hash.finalize()))
 }
 
 /// Servers name their version when they start, in no common form. Three short numbers suffice, as in

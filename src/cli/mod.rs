@@ -36,7 +36,6 @@ mod run;
 mod run_options;
 mod scenario_file;
 mod scenario_test;
-mod sha256;
 mod shrink;
 mod sweep;
 #[cfg(test)]

@@ -89,8 +89,8 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
 
     let watch = Stopwatch::start();
     // Only the first run of a process executes the commands of `prepare`.
-    let (outcome, mut started_files) =
-        Inspection::list_started_files(|| reproduce_failure(&scenario, &seed, &results, session));
+    let (outcome, mut used_files) =
+        Inspection::list_used_files(|| reproduce_failure(&scenario, &seed, &results, session));
     let Some(outcome) = outcome? else {
         session.exit_code = ExitCode::Mismatch;
         return Ok(());
@@ -106,7 +106,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     let shrunk = search_with_progress(args, (&scenario, &files), &outcome, watch, session)?;
     let small = read_variant(session.protocols, &scenario, &files, &shrunk.text)
         .map_err(CommandError::Scenario)?;
-    let (run, files_of_run) = Inspection::list_started_files(|| {
+    let (run, files_of_run) = Inspection::list_used_files(|| {
         run_guarded(
             session.runner,
             &small,
@@ -116,7 +116,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         )
     });
     let run = run?;
-    started_files.extend(files_of_run);
+    used_files.add_all(files_of_run);
     report_mistakes(&run.mistakes)?;
     let (size, cost) = shrink::measure_run(&small, &run, shrunk.ablation.failing_seeds);
 
@@ -158,7 +158,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
             files: &files,
             run: &run,
             explanation: &explanation,
-            started_files: &started_files,
+            used_files: &used_files,
         };
         finding.save(&folder.join(finding::FOLDER))?;
     }

@@ -1,16 +1,16 @@
 //! Looks into the native programs of a run, without changing the run.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::used_files::UsedFiles;
 use crate::base::SimTime;
 
 thread_local! {
     static CURRENT: RefCell<Inspection> = RefCell::default();
     static FIRST_ERROR: RefCell<Option<io::Error>> = const { RefCell::new(None) };
-    static STARTED_FILES: RefCell<Option<BTreeSet<PathBuf>>> = const { RefCell::new(None) };
+    static USED_FILES: RefCell<Option<UsedFiles>> = const { RefCell::new(None) };
 }
 
 #[derive(Clone, Default)]
@@ -36,18 +36,26 @@ impl Inspection {
         )
     }
 
-    /// Also returns the executables and scripts that `run` starts on this thread.
-    pub(crate) fn list_started_files<T>(run: impl FnOnce() -> T) -> (T, BTreeSet<PathBuf>) {
-        let before = STARTED_FILES.replace(Some(BTreeSet::new()));
+    /// Also returns the files that the programs of `run` use on this thread.
+    pub(crate) fn list_used_files<T>(run: impl FnOnce() -> T) -> (T, UsedFiles) {
+        let before = USED_FILES.replace(Some(UsedFiles::default()));
         let result = run();
 
-        (result, STARTED_FILES.replace(before).unwrap_or_default())
+        (result, USED_FILES.replace(before).unwrap_or_default())
     }
 
     pub(super) fn report_start(file: &Path) {
-        STARTED_FILES.with_borrow_mut(|files| {
+        USED_FILES.with_borrow_mut(|files| {
             if let Some(files) = files {
-                files.insert(file.to_owned());
+                files.started.insert(file.to_owned());
+            }
+        });
+    }
+
+    pub(super) fn report_load(file: &Path) {
+        USED_FILES.with_borrow_mut(|files| {
+            if let Some(files) = files {
+                files.add_loaded_file(file);
             }
         });
     }

@@ -10,6 +10,7 @@
 //!   of [`ServerConfig`] on one kernel, with the `host_files` of its system. Faults aim at its `moments`.
 //!   `wire` has what the library and the kernel agree on.
 //! * `usage` measures what native programs take of the real machine, and `inspection` looks into them.
+//!   `used_files` selects the real files that identify a build.
 //! * `log` keeps the lines of a program, and `clues` ranks them. `loose_json` splits its assertions.
 //! * `wasm` runs a WebAssembly module.
 //!
@@ -54,6 +55,7 @@ mod scratch;
 mod servers;
 #[cfg(unix)]
 mod usage;
+mod used_files;
 #[cfg(feature = "wasm")]
 mod wasm;
 mod wire;
@@ -77,6 +79,7 @@ pub(crate) use repetition::repeat_with_other_processes;
 pub(crate) use servers::{
     BLOCK_CLIENTS, CommandLine, KILL_CHILD, ServerConfig, Tolerance, name_in_program_folder,
 };
+pub(crate) use used_files::UsedFiles;
 #[cfg(feature = "wasm")]
 pub(crate) use wasm::announce_compilations;
 

@@ -1,4 +1,4 @@
-//! The executables and scripts that runs have started, each with a hash of its content.
+//! The executables, scripts and libraries that runs have used, each with a hash of its content.
 //!
 //! A name is the same on each machine of a sweep: a command in `PATH` has its bare name, a file in
 //! the folder of the scenario begins with `./`, and any other file has its absolute path.
@@ -20,13 +20,13 @@ use crate::guest::Inspection;
 pub(crate) struct Executables(BTreeSet<(String, String)>);
 
 impl Executables {
-    /// Records what `run` starts on this thread. `home` is the folder of the scenario.
+    /// Records what `run` uses on this thread. `home` is the folder of the scenario.
     pub(crate) fn record<T>(home: &Path, run: impl FnOnce() -> T) -> (T, Self) {
-        let (result, paths) = Inspection::list_started_files(run);
+        let (result, files) = Inspection::list_used_files(run);
 
         let mut executables = Executables::default();
-        for path in paths {
-            executables.add_file(name_executable(&path, home), &path);
+        for path in files.started.union(&files.loaded) {
+            executables.add_file(name_executable(path, home), path);
         }
         (result, executables)
     }
@@ -49,17 +49,42 @@ impl Executables {
 
     /// Returns a name that has two hashes.
     pub(crate) fn find_changed(&self) -> Option<&str> {
-        self.find_difference(self)
+        let names = self.0.iter().map(|(name, _)| name.as_str());
+        let mut pairs = names.clone().zip(names.skip(1));
+        pairs.find_map(|(name, next)| (name == next).then_some(name))
     }
 
-    /// Returns a name that has another hash in `other`. Seeds differ in the commands that they
-    /// start, so a missing name is no difference.
+    /// Returns a name that has another hash in `other`, or a library that takes the place of another
+    /// one there. Seeds differ in the files that they use, so a missing name is no difference.
     pub(crate) fn find_difference(&self, other: &Executables) -> Option<&str> {
         let differs = |(name, hash): &&(String, String)| {
             let mut others = other.0.iter();
             others.any(|(other, other_hash)| other == name && other_hash != hash)
         };
-        self.0.iter().find(differs).map(|(name, _)| name.as_str())
+        let changed = self.0.iter().find(differs).map(|(name, _)| name.as_str());
+
+        changed.or_else(|| {
+            let missing = other.list_names_of_other_content(self);
+            let missing = BTreeSet::from_iter(missing.filter_map(identify_library));
+
+            let is_missing = |library| missing.contains(&library);
+            let mut new = self.list_names_of_other_content(other);
+            new.find(|name| identify_library(name).is_some_and(is_missing))
+        })
+    }
+
+    /// Both lists are of one seed. Returns a file that takes the place of one in `earlier`. Only the
+    /// first run of a process has the files of `prepare`, so each list must lack a file of the other.
+    pub(crate) fn find_replacement(&self, earlier: &Executables) -> Option<&str> {
+        earlier.list_names_of_other_content(self).next()?;
+        self.list_names_of_other_content(earlier).next()
+    }
+
+    /// Returns the files whose hash `other` lacks.
+    fn list_names_of_other_content(&self, other: &Executables) -> std::vec::IntoIter<&str> {
+        let known = BTreeSet::from_iter(other.0.iter().map(|(_, hash)| hash));
+        let new = self.0.iter().filter(|(_, hash)| !known.contains(hash));
+        Vec::from_iter(new.map(|(name, _)| name.as_str())).into_iter()
     }
 
     /// Returns a name whose file is now missing or different. `current` has the files that the
@@ -76,6 +101,24 @@ impl Executables {
 
         let outdated = self.0.iter().find(is_outdated);
         outdated.map(|(name, _)| name.as_str())
+    }
+}
+
+/// Returns the name of a shared library or a JAR without its folder and its version, and its kind.
+fn identify_library(name: &str) -> Option<(&str, &str)> {
+    let file = name.rsplit('/').next()?;
+    let (stem, kind) = match file.split_once(".so.") {
+        Some((stem, _)) => (stem, "so"),
+        None => file.rsplit_once('.')?,
+    };
+
+    let is_version = |dash: &usize| stem[dash + 1..].starts_with(|c: char| c.is_ascii_digit());
+    let mut dashes = stem.match_indices('-').map(|(dash, _)| dash);
+
+    match kind {
+        "so" => Some((stem, kind)),
+        "jar" => Some((&stem[..dashes.find(is_version).unwrap_or(stem.len())], kind)),
+        _ => None,
     }
 }
 
@@ -139,4 +182,38 @@ pub(crate) fn describe_version_of_file(path: &Path) -> Option<String> {
 
     let changed_ns = changed.unwrap_or_default().as_nanos();
     Some(format!("{} {changed_ns}", file.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn list(files: &[(&str, &str)]) -> Executables {
+        let own = |(name, hash): &(&str, &str)| ((*name).to_owned(), (*hash).to_owned());
+        Executables(files.iter().map(own).collect())
+    }
+
+    #[test]
+    fn another_version_of_a_library_is_a_difference() {
+        let cases = [
+            ("/lib/libz.so.1.2", "/opt/libz.so.1.3", true),
+            ("./old/libz.so", "./new/libz.so.1", true),
+            ("/a/raft-core-1.9.jar", "/a/raft-core-2.0-rc1.jar", true),
+            ("/a/raft-core-1.9.jar", "/a/raft-log-1.9.jar", false),
+            ("/lib/ISO8859-1.so", "/lib/ISO8859-2.so", false),
+            ("/a/__init__.py", "/b/__init__.py", false),
+        ];
+
+        for (one, other, differs) in cases {
+            let first = list(&[(one, "1")]);
+            let found = first.find_difference(&list(&[(other, "2")]));
+            assert_eq!(found, differs.then_some(one));
+
+            // A copy is the same build, and an upgrade within a run uses both versions.
+            let both = list(&[(one, "1"), (other, "2")]);
+            assert_eq!(first.find_difference(&list(&[(other, "1")])), None);
+            assert_eq!(first.find_difference(&both), None);
+            assert_eq!(both.find_changed(), None);
+        }
+    }
 }

@@ -9,12 +9,15 @@
 //! run depends only on runs that are at least [`Guide::LAG`] seeds earlier, so the number of
 //! threads does not matter.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use crate::base::{
     Draw, Fork, ForkedSeed, HashTable, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
-    pluralize,
+    intern, pluralize,
 };
 use crate::process::AbstractState;
 use crate::report::Table;
@@ -31,6 +34,14 @@ pub struct Guide {
     /// The forked runs among the next `LAG` runs, by their last seed.
     planned: BTreeMap<Seed, ForkedSeed>,
     pub coverage: StateCoverage,
+}
+
+/// What a guide learns from a run, in a form for a file.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct GuideEntry {
+    has_violation: bool,
+    /// The fields of each [`ReachedState`]. The time is in nanoseconds.
+    states: Vec<(u64, usize, Cow<'static, str>, u64, u64)>,
 }
 
 #[derive(Clone, Default, Debug)]
@@ -92,8 +103,49 @@ impl Guide {
     /// Adds the runs in the order of their last seeds. Returns the number of states that no earlier
     /// run reached.
     pub fn add_run(&mut self, outcome: &Outcome) -> u64 {
-        let run = outcome.forked_seed();
-        let reached = &outcome.states;
+        let has_violation = outcome.violation().is_some();
+        self.add_states(outcome.forked_seed(), &outcome.states, has_violation)
+    }
+
+    /// Call this function before [`Self::add_run`]. Unless `has_all_states`, the entry has only the
+    /// new states. These restore the coverage, but not the choices within the batch of the run.
+    pub(crate) fn create_entry(&self, outcome: &Outcome, has_all_states: bool) -> GuideEntry {
+        let mut states = Vec::new();
+
+        for state in &outcome.states {
+            if has_all_states || !self.coverage.signatures.contains(&state.signature) {
+                let (moment, at) = (state.moment.into(), state.at.as_ns());
+                states.push((state.signature, state.view, moment, at, state.events));
+            }
+        }
+
+        GuideEntry {
+            has_violation: outcome.violation().is_some(),
+            states,
+        }
+    }
+
+    pub(crate) fn add_entry(&mut self, run: ForkedSeed, entry: GuideEntry) {
+        let mut reached = Vec::new();
+
+        for (signature, view, moment, at, events) in entry.states {
+            reached.push(ReachedState {
+                signature,
+                view,
+                moment: intern(&moment),
+                at: SimTime::from_ns(at),
+                events,
+            });
+        }
+        self.add_states(run, &reached, entry.has_violation);
+    }
+
+    fn add_states(
+        &mut self,
+        run: ForkedSeed,
+        reached: &[ReachedState],
+        has_violation: bool,
+    ) -> u64 {
         assert_eq!(
             run.last_seed().0 - self.first_seed.0,
             self.runs,
@@ -111,8 +163,8 @@ impl Guide {
         let run = Arc::new(run);
 
         // Forks of a failing run would mostly repeat its failure.
-        if outcome.violation().is_none() {
-            for state in reached.iter() {
+        if !has_violation {
+            for state in reached {
                 self.states.add_state(&run, state, &mut draws);
             }
         }

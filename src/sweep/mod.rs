@@ -67,6 +67,7 @@ pub(crate) use executables::{Executables, describe_version_of_file};
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
 pub use guard::{has_panicked, run_guarded};
 #[doc(hidden)]
+pub(crate) use guide::GuideEntry;
 pub use guide::{Guide, StateCoverage};
 pub(crate) use hung_run::{HungSeed, MAX_HANGS, add_hang_to_results};
 #[doc(hidden)]

@@ -3,12 +3,13 @@
 #![cfg(native_runner)]
 
 use std::fs;
-use std::io::Read;
+use std::io::{BufRead, BufReader, Read};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, Stdio};
 
+use atropos::sweep::Guide;
 use serde_json::Value;
 
 use crate::folder::{Ended, Folder, create_command};
@@ -115,6 +116,75 @@ fn rare_failed_start_of_a_client_is_unknown() {
 }
 
 #[test]
+fn rare_exit_at_the_start_of_a_program_is_a_violation() {
+    const ANSWER: &str = r#"s/.*"src":"\(c[0-9]*\)".*"body":{\(.*\)"msg_id":\([0-9]*\).*"type":"\([a-z]*\)".*/{"src":"n0","dest":"\1","body":{\2"in_reply_to":\3,"type":"\4_ok"}}/"#;
+
+    let folder = Folder::new("search");
+    write_script(
+        &folder,
+        "node.sh",
+        &format!("{GAMBLE}; exec sed -u '{ANSWER}'"),
+    );
+    let scenario = "protocol = 'program'\nnodes = 1\nduration = '500ms'\n\
+        [program]\nbin = 'node.sh'\nworkload = 'echo'";
+    folder.write("test.toml", scenario);
+    folder.atropos("sweep test.toml --seeds 0..12").with(1);
+
+    let summary = read_summary(&folder);
+    let (count, seed) = find_kind(&summary, "program/start");
+    assert_eq!(summary["valid"], 12 - count);
+    assert!(count < 12);
+
+    let run = folder.atropos(&format!("run test.toml --seed {seed}"));
+    let out = run.with(1).unwrapped();
+    assert!(out.contains("before it had read any input"), "{out}");
+
+    write_script(&folder, "node.sh", "exit 1");
+    let err = folder.atropos("sweep test.toml --seeds 50..60").with(2).err;
+    assert!(err.contains("none of the seeds 0..8 starts"), "{err}");
+}
+
+#[test]
+fn rare_failure_of_a_client_is_unknown() {
+    let folder = create_scenario("", "processes = ['sleep 100']", "");
+    let sweep = |condition: &str, failure: &str| {
+        let client = format!(
+            r#"read line; echo '{{"type": "init_ok"}}'
+            {condition} && is_doomed=1
+            while read line; do
+                [ $((count += 1)) = 3 ] && [ $is_doomed ] && {failure}
+                echo '{{"type": "generate_ok", "id": '$count'}}'
+            done"#
+        );
+        write_script(&folder, "test.sh", &client);
+
+        let options = "--set servers.workload=unique-ids --set clients.think=50ms";
+        folder.atropos(&format!("sweep test.toml --seeds 0..10 --json {options}"))
+    };
+
+    let rarely = "[ $(od -An -N1 -tu1 /dev/urandom) -ge 160 ]";
+    for (failure, reason) in [
+        ("exit 7", "exited with the code 7"),
+        ("echo {", "printed `{`"),
+    ] {
+        let swept = sweep(rarely, failure).with(3);
+        let failed = swept.out.lines().filter(|run| run.contains(reason)).count();
+        assert!((1..10).contains(&failed), "{swept:?}");
+        assert!(
+            swept.err.contains("a client program has failed"),
+            "{swept:?}"
+        );
+
+        let summary = read_summary(&folder);
+        assert_eq!(summary["unknown"], failed);
+        assert_eq!(summary["valid"], 10 - failed);
+
+        let err = sweep("true", failure).with(2).err;
+        assert!(err.contains(reason), "{err}");
+    }
+}
+
+#[test]
 fn known_failures_are_counted_and_set_aside() {
     let folder = create_race("", GAMBLE);
     let sweep = |options: &str| {
@@ -175,9 +245,13 @@ fn known_failure_hides_no_other_one_of_its_seed() {
     }
 }
 
-/// Sends `signal` when the sweep has printed two runs. A pipe of one page then holds it back.
 fn stop_sweep(folder: &Folder, arguments: &str, signal: Signal) {
-    let (mut out, writer) = std::io::pipe().unwrap();
+    stop_sweep_after(2, folder, arguments, signal);
+}
+
+/// Sends `signal` when the sweep has printed so many `runs`. A pipe of one page then holds it back.
+fn stop_sweep_after(runs: usize, folder: &Folder, arguments: &str, signal: Signal) {
+    let (out, writer) = std::io::pipe().unwrap();
     // SAFETY: the descriptor is open, and the call takes no pointer.
     #[allow(unsafe_code)]
     let size = unsafe { libc::fcntl(out.as_raw_fd(), libc::F_SETPIPE_SZ, 4_096) };
@@ -192,9 +266,9 @@ fn stop_sweep(folder: &Folder, arguments: &str, signal: Signal) {
         .unwrap();
     drop(command);
 
-    let mut byte = [0];
-    for _ in 0..2 {
-        while out.read_exact(&mut byte).map(|()| byte).unwrap() != *b"\n" {}
+    let mut out = BufReader::with_capacity(256, out);
+    for _ in 0..runs {
+        assert!(out.skip_until(b'\n').unwrap() > 0);
     }
 
     send_signal(&sweep, signal);
@@ -242,6 +316,77 @@ fn sweep_that_is_killed_twice_has_the_same_files() {
         assert!(read_results(&killed) == read_results(&undisturbed));
         assert!(killed.read("regressions/test.seeds").lines().count() > 1);
     }
+}
+
+/// Kills a guided sweep of `seeds` after each number of further runs in `stops`.
+fn check_resumed_guide(create_folder: impl Fn() -> Folder, seeds: u64, stops: &[u64]) {
+    let command = format!("sweep test.toml --guided --seeds 0..{seeds} --threads 2 --resume");
+    let describe_coverage = |report: Ended| {
+        let lines = report.out.lines().filter(|line| {
+            [
+                "abstract states",
+                "continued an earlier run",
+                "no run reached",
+            ]
+            .iter()
+            .any(|words| line.contains(words))
+        });
+        Vec::from_iter(lines.map(str::to_owned))
+    };
+
+    let undisturbed = create_folder();
+    let coverage = describe_coverage(undisturbed.atropos(&command));
+    assert_eq!(coverage.len(), 3);
+
+    let killed = create_folder();
+    for runs in stops {
+        stop_sweep_after(*runs as usize, &killed, &command, Signal::KILL);
+    }
+
+    let resumed = killed.atropos(&command);
+    assert!(resumed.err.contains("resuming test after"), "{resumed:?}");
+    assert_eq!(describe_coverage(resumed), coverage);
+    assert!(read_results(&killed) == read_results(&undisturbed));
+
+    // Some of the last runs are forks, which the resumed guide has chosen.
+    let table = killed.read("results/test/sweep.csv");
+    let mut last_rows = table.lines().rev().take(10);
+    assert!(last_rows.any(|row| row.split(',').next().unwrap().contains('@')));
+}
+
+fn create_small_hunt(duration: &str) -> Folder {
+    let folder = Folder::new("guided");
+    let text = format!("protocol = 'raft'\nnodes = 3\nduration = '{duration}'");
+
+    folder.write("test.toml", text);
+    fs::create_dir(folder.0.join("regressions")).unwrap();
+    folder
+}
+
+#[test]
+fn guided_sweep_that_is_killed_twice_has_the_same_files() {
+    check_resumed_guide(|| create_small_hunt("500ms"), 2 * Guide::LAG, &[30, 50]);
+}
+
+#[test]
+#[ignore = "slow tier"]
+fn guided_sweep_of_servers_can_be_resumed() {
+    let faults = "[[faults]]\nkind = 'crash'\ntarget = 0\nat = '200ms'\nfor = '100ms'";
+    let create_folder = || {
+        let servers = format!("processes = ['sleep 100']\n{faults}");
+        let folder = create_scenario("", &servers, "true");
+
+        fs::create_dir(folder.0.join("regressions")).unwrap();
+        folder
+    };
+    check_resumed_guide(create_folder, Guide::LAG + 20, &[30]);
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn guided_sweep_can_be_resumed_in_its_second_batch() {
+    let (seeds, stop) = (Guide::BATCH + 2 * Guide::LAG, Guide::BATCH + 30);
+    check_resumed_guide(|| create_small_hunt("300ms"), seeds, &[stop]);
 }
 
 #[test]
@@ -338,6 +483,85 @@ fn merge_notices_shards_of_two_builds() {
     assert!(err.contains("different builds of `./test.sh`"), "{err}");
 }
 
+/// The server has a shared library, and starts a script by its name, which reads a JAR.
+fn create_server_of_many_files() -> Folder {
+    let servers = "bin = 'server'\n\
+        processes = ['sh -c \"{{ bin }} && sh $(dirname {{ bin }})/serve\"']";
+    let folder = create_scenario("", servers, "true");
+
+    folder.write("serve", format!("cat $(dirname $0)/*.jar; {SERVE}"));
+    folder.write("store-1.0.jar", "classes");
+    folder.write(
+        "server.c",
+        "int store(void); int main() { return store(); }",
+    );
+    folder.write(
+        "store.c",
+        "int build = BUILD; int store(void) { return 0; }",
+    );
+
+    let script = "mkdir old new
+        cc -shared -fPIC -DBUILD=1 store.c -o old/libstore.so
+        cc -shared -fPIC -DBUILD=2 store.c -o new/libstore.so
+        cc server.c -Lold -lstore -o server";
+    let mut compile = create_command("sh");
+    compile.args(["-ec", script]).current_dir(&folder.0);
+    Ended::new(compile.output().unwrap()).with(0);
+
+    std::os::unix::fs::symlink("old", folder.0.join("lib")).unwrap();
+    folder
+}
+
+#[test]
+fn merge_and_resume_notice_libraries_and_arguments() {
+    let folder = create_server_of_many_files();
+    let library_path = format!(
+        "servers.environment=['LD_LIBRARY_PATH={}/lib']",
+        folder.0.display()
+    );
+    let sweep = format!("sweep test.toml --set {library_path} --seeds 0..");
+    let run_shard = |index: u32| {
+        folder
+            .atropos(&format!("{sweep}2 --shard {index}/2"))
+            .with(0)
+    };
+
+    run_shard(0);
+    stop_sweep(&folder, &format!("{sweep}8"), Signal::KILL);
+
+    let cases = [
+        ("./serve", "echo >> serve", "truncate -s -1 serve"),
+        (
+            "./store-1.0.jar",
+            "echo >> store-1.0.jar",
+            "truncate -s -1 store-1.0.jar",
+        ),
+        ("./new/libstore.so", "ln -sfn new lib", "ln -sfn old lib"),
+    ];
+    let run_script = |script: &str| {
+        let mut shell = create_command("sh");
+        shell.args(["-c", script]).current_dir(&folder.0);
+        Ended::new(shell.output().unwrap()).with(0);
+    };
+
+    for (name, change, undo) in cases {
+        run_script(change);
+        run_shard(1);
+
+        for command in ["merge results".to_owned(), format!("{sweep}8 --resume")] {
+            let err = folder.atropos(&command).with(2).err;
+            assert!(err.contains(&format!("`{name}`")), "{command}: {err}");
+        }
+        run_script(undo);
+    }
+
+    let resumed = folder.atropos(&format!("{sweep}8 --resume")).with(0);
+    assert!(resumed.err.contains("resuming test after"), "{resumed:?}");
+
+    run_shard(1);
+    folder.atropos("merge results").with(0);
+}
+
 #[test]
 fn finding_keeps_equal_names_and_quotes_safely() {
     let servers = "bin = 'v1/test.sh'\nprocesses = ['{{ bin }}']\n\
@@ -367,7 +591,10 @@ fn finding_keeps_equal_names_and_quotes_safely() {
     let hashes = Vec::from_iter(page.lines().map(str::trim).filter(is_hash));
     assert!(hashes.len() >= 5, "{page}");
 
-    folder.write("sums", hashes.join("\n") + "\n");
+    let loaded = folder.read(&format!("{finding}/loaded.sha256"));
+    assert!(loaded.contains("/libc.so"), "{loaded}");
+
+    folder.write("sums", hashes.join("\n") + "\n" + &loaded);
     let mut check = create_command("sha256sum");
     check.arg("--check").arg(folder.0.join("sums"));
     Ended::new(check.current_dir(folder.0.join(finding)).output().unwrap()).with(0);
@@ -415,14 +642,31 @@ for number, line in enumerate(sys.stdin):
         [program]\nbin = 'node.py'\nworkload = 'echo'";
     folder.write("test.toml", scenario);
 
+    assert!(interrupt_run(&folder).contains("answer 1"));
+}
+
+#[test]
+fn interrupted_startup_keeps_its_logs() {
+    for key in ["prepare", "form"] {
+        let servers = format!(
+            "bin = 'step.sh'\nprocesses = ['sleep 1000000']\n{key} = ['{{{{ bin }}}}']\n\
+             ready_timeout = '1h'"
+        );
+        let folder = create_scenario("", &servers, "true");
+
+        let step = "sleep 1; echo half done; sleep 1; echo > $(dirname $0)/running
+            while :; do sleep 0.001; done";
+        write_script(&folder, "step.sh", step);
+
+        let log = interrupt_run(&folder);
+        assert!(log.contains("half done"), "{key}: {log}");
+    }
+}
+
+/// Presses Ctrl-C once a program has written to the pipe `running`. Returns the log of the first node.
+fn interrupt_run(folder: &Folder) -> String {
     let pipe = folder.0.join("running");
-    assert!(
-        create_command("mkfifo")
-            .arg(&pipe)
-            .status()
-            .unwrap()
-            .success()
-    );
+    Ended::new(create_command("mkfifo").arg(&pipe).output().unwrap()).with(0);
 
     let mut command = folder.command("run test.toml");
     let run = command.stderr(Stdio::piped()).spawn().unwrap();
@@ -434,9 +678,5 @@ for number, line in enumerate(sys.stdin):
         err.contains("logs so far are in results/test/interrupted"),
         "{err}"
     );
-    assert!(
-        folder
-            .read("results/test/interrupted/n0.log")
-            .contains("answer 1")
-    );
+    folder.read("results/test/interrupted/n0.log")
 }

@@ -16,10 +16,12 @@ use serde::{Deserialize, Serialize};
 
 use super::{SweepPlan, SweepScenario};
 use crate::base::{Digest, pluralize};
-use crate::cli::{Result, results_folder};
+use crate::cli::{CommandError, Result, results_folder};
 use crate::report::FileError;
 use crate::run::Ingredients;
-use crate::sweep::{Executables, Shard, ShardHeader, Stopwatch, describe_version_of_file};
+use crate::sweep::{
+    Executables, GuideEntry, Shard, ShardHeader, Stopwatch, describe_version_of_file,
+};
 
 const EXTENSION: &str = results_folder::JOURNAL_EXTENSION;
 /// A sync after each run would slow down a sweep of short runs.
@@ -54,6 +56,8 @@ pub(super) struct RunEntry {
     pub(super) is_new_regression: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ingredients: Option<Ingredients>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) guide: Option<GuideEntry>,
     /// Those that no earlier run had.
     #[serde(default, skip_serializing_if = "Executables::is_empty")]
     pub(super) executables: Executables,
@@ -143,11 +147,7 @@ impl Journal {
                 return Ok(true);
             };
 
-            first_error.get_or_insert(format!(
-                "cannot resume the sweep of `{}`: {change}\nundo this change, or omit `--resume` to \
-                 start again",
-                one.path.display()
-            ));
+            first_error.get_or_insert(explain_change(&one.path, &change));
         }
 
         first_error.map_or(Ok(false), |error| Err(error.into()))
@@ -167,25 +167,36 @@ impl Journal {
         }
 
         let name = earlier.executables.find_outdated(declared, home)?;
-        Some(format!("the executable `{name}` has changed"))
+        Some(format!("`{}` has changed", name.escape_debug()))
+    }
+
+    /// Returns the error about a change that [`Self::resume`] could not see.
+    pub(super) fn reject(&self, change: &str) -> CommandError {
+        let path = self.file.as_ref().map_or(&self.folder, |(path, _)| path);
+        explain_change(path, change).into()
+    }
+
+    /// Omits the runs of regression seeds.
+    pub(super) fn count_runs(&self) -> u64 {
+        self.rows
     }
 
     pub(super) fn has_regression_seed(&self, seed: &String) -> bool {
         self.sweep.regressions.contains(seed)
     }
 
-    /// Passes the runs of a resumed journal to `add`, in their order.
-    pub(super) fn read_runs(&self, mut add: impl FnMut(RunEntry) -> Result<()>) -> Result<()> {
-        let Some((path, file)) = &self.file else {
-            return Ok(());
-        };
+    /// Returns the runs of a resumed journal, in their order.
+    pub(super) fn read_runs(&self) -> Result<impl Iterator<Item = RunEntry>> {
+        let entries = self
+            .file
+            .as_ref()
+            .map(|(path, file)| read_entries(file).map_err(|error| create_error(path, error)));
 
-        for (entry, _) in read_entries(file).map_err(|error| create_error(path, error))? {
-            if let Entry::Run(run) = entry {
-                add(run)?;
-            }
-        }
-        Ok(())
+        let entries = entries.transpose()?.into_iter().flatten();
+        Ok(entries.filter_map(|(entry, _)| match entry {
+            Entry::Run(run) => Some(run),
+            Entry::Sweep(_) | Entry::Saved => None,
+        }))
     }
 
     pub(super) fn add_run(&mut self, run: RunEntry) -> Result<(), FileError> {
@@ -333,6 +344,14 @@ impl EarlierJournal {
         }
         Some(journal)
     }
+}
+
+fn explain_change(journal: &Path, change: &str) -> String {
+    format!(
+        "cannot resume the sweep of `{}`: {change}\nundo this change, or omit `--resume` to start \
+         again",
+        journal.display()
+    )
 }
 
 fn open_options() -> fs::OpenOptions {

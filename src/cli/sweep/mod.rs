@@ -40,8 +40,8 @@ use crate::report::{FileBatch, FileError};
 use crate::run::Outcome;
 use crate::scenario::{ProtocolSpec, Scenario};
 use crate::sweep::{
-    Executables, Guide, Interrupted, MAX_HANGS, MAX_UNDELIVERED, Record, RegressionSeed, Stopwatch,
-    count_available_threads, in_batches, keep_memory_between_runs,
+    Executables, Guide, GuideEntry, Interrupted, MAX_HANGS, MAX_UNDELIVERED, Record,
+    RegressionSeed, Stopwatch, count_available_threads, in_batches, keep_memory_between_runs,
 };
 
 /// A longer sweep shows each new kind of failure at once. In a shorter one, the report comes soon
@@ -76,7 +76,7 @@ pub(super) struct SweepArguments {
     #[arg(long, value_name = "K/N", conflicts_with_all = ["time", "max_failures", "require_coverage", "baseline"])]
     shard: Option<String>,
     /// Continue a sweep that was killed or interrupted, if there is one, from its finished seeds
-    #[arg(long, conflicts_with = "guided")]
+    #[arg(long)]
     resume: bool,
     /// Set aside the failures of a kind, as the report names it, and search for new ones. Can be
     /// repeated
@@ -255,6 +255,11 @@ impl<'a> SweepPlan<'a> {
             known: KnownFailures::default(),
         }
     }
+
+    fn count_threads(&self) -> usize {
+        let chosen = self.options.threads;
+        chosen.map_or_else(count_available_threads, usize::from)
+    }
 }
 
 pub(super) struct SweepScenario {
@@ -273,6 +278,11 @@ impl SweepScenario {
     /// Returns the folder of the scenario's file.
     fn find_home(&self) -> &Path {
         Path::new(&self.named).parent().unwrap_or(Path::new(""))
+    }
+
+    /// True if the runs are too slow for a resumed guide to repeat them.
+    fn journals_all_states(&self) -> bool {
+        self.scenario.workload().cost.is_slow()
     }
 
     /// Includes the scripts that the programs import.
@@ -349,12 +359,12 @@ pub(super) fn run_sweep(plan: &SweepPlan, session: &mut CommandContext) -> Resul
     let mut sweeps = open_result_files(plan, session.verbose)
         .map_err(|error| describe_save_error(&error, 0, count, &["all"]))?;
 
-    let tally = open_journals(plan, &mut first, &mut sweeps, session)?;
+    let guides = SweepGuides::new(plan);
+    let tally = open_journals(plan, &mut first, &mut sweeps, &guides, session)?;
 
     let known_count = plan.seconds.is_none().then_some(count);
     let bar = create_progress_bar(known_count, "seeds", session.quiet);
     let watch = Stopwatch::start();
-    let guides = SweepGuides::new(plan);
 
     let result = run_all_seeds(
         plan,
@@ -627,10 +637,7 @@ fn run_all_seeds(
 
     let runner = session.runner;
     let interrupt = session.interrupt.clone();
-    let threads = plan
-        .options
-        .threads
-        .map_or_else(count_available_threads, usize::from);
+    let threads = plan.count_threads();
 
     let scenarios = plan.scenarios.iter();
     let fingerprints: Vec<_> = scenarios.map(|one| one.scenario.fingerprint()).collect();
@@ -722,8 +729,11 @@ fn run_all_seeds(
 
         let is_regression = task.regression.is_some();
         execution.results.regression = is_regression.then_some(true);
+
+        let mut guide = None;
         if !is_regression {
-            execution.results.new_states = guides.add_run(task.subject, &execution.outcome);
+            let added = guides.add_run(plan, task.subject, &execution.outcome);
+            (execution.results.new_states, guide) = added.unzip();
         }
 
         let mut record = progress::create_run_record(&execution);
@@ -752,9 +762,10 @@ fn run_all_seeds(
                     regression,
                     is_new_regression: sweep.added_regressions > earlier_regressions,
                     executables: &executables,
+                    guide,
                     earlier_warnings,
                 };
-                sweep.add_to_journal(&record, &execution.outcome, &additions)
+                sweep.add_to_journal(&record, &execution.outcome, additions)
             });
 
         let mut printed = Ok(());
@@ -826,9 +837,17 @@ impl SweepGuides {
             .map_or(seed.into(), |mut guide| guide.choose_run(seed))
     }
 
-    /// Returns the number of abstract states that no earlier run reached.
-    fn add_run(&self, scenario: usize, outcome: &Outcome) -> Option<u64> {
-        Some(self.lock_guide(scenario)?.add_run(outcome))
+    /// Returns the number of abstract states that no earlier run reached, and the entry for the journal.
+    fn add_run(
+        &self,
+        plan: &SweepPlan,
+        scenario: usize,
+        outcome: &Outcome,
+    ) -> Option<(u64, GuideEntry)> {
+        let mut guide = self.lock_guide(scenario)?;
+        let entry = guide.create_entry(outcome, plan.scenarios[scenario].journals_all_states());
+
+        Some((guide.add_run(outcome), entry))
     }
 
     fn describe_state_coverage(

@@ -3,13 +3,17 @@
 use std::collections::BTreeSet;
 
 use super::journal::{Journal, RegressionRun, RunEntry};
-use super::{FailureTally, ScenarioSweep, SweepPlan};
-use crate::base::pluralize;
+use super::{FailureTally, ScenarioSweep, SweepGuides, SweepPlan, SweepScenario};
+use crate::base::{ForkedSeed, pluralize};
+use crate::cli::execution::{FinishedRun, Verification};
+use crate::cli::progress_bar::create_progress_bar;
 use crate::cli::warnings::print_message;
 use crate::cli::{CommandContext, Result};
 use crate::run::Outcome;
 use crate::scenario::LocatedError;
-use crate::sweep::{Executables, Record, RegressionSeed};
+use crate::sweep::{
+    Executables, Guide, GuideEntry, Interrupted, Record, RegressionSeed, in_batches,
+};
 
 /// Gives each sweep its journal. With `--resume`, adds the runs of that journal to the sweep, and
 /// leaves in `first` only the regression seeds that have yet to run.
@@ -17,14 +21,10 @@ pub(super) fn open_journals(
     plan: &SweepPlan,
     first: &mut Vec<(usize, RegressionSeed)>,
     sweeps: &mut [ScenarioSweep<'_>],
+    guides: &SweepGuides,
     session: &mut CommandContext,
 ) -> Result<FailureTally> {
     let mut tally = FailureTally::default();
-
-    // A guide depends on the states of earlier runs, which no row has.
-    if plan.is_guided {
-        return Ok(tally);
-    }
 
     for (place, (sweep, subject)) in sweeps.iter_mut().zip(&plan.scenarios).enumerate() {
         let own = first.iter().filter(|(owner, _)| *owner == place);
@@ -37,6 +37,9 @@ pub(super) fn open_journals(
         if !plan.resumes {
             notes = journal.describe_killed_sweeps();
         } else if journal.resume(&sweep.executables, subject.find_home())? {
+            repeat_first_run(&journal, subject, &sweep.executables, session)?;
+            restore_guide(&journal, plan, (guides, place), session)?;
+
             let finished = add_earlier_runs(&journal, plan, sweep, &mut tally, session)?;
             first.retain(|(owner, regression)| {
                 let seed = regression.forked_seed().to_string();
@@ -59,6 +62,96 @@ pub(super) fn open_journals(
     Ok(tally)
 }
 
+/// A link or a search path can select another file, although the earlier one has not changed.
+fn repeat_first_run(
+    journal: &Journal,
+    subject: &SweepScenario,
+    declared: &Executables,
+    session: &CommandContext,
+) -> Result<()> {
+    let first = journal.read_runs()?.next();
+    let Some(first) = first.filter(|run| !run.executables.is_empty()) else {
+        return Ok(());
+    };
+
+    let seed = parse_row(&first)?.forked_seed();
+    let (run, mut used) = Executables::record(subject.find_home(), || {
+        let (scenario, interrupt) = (&subject.scenario, &session.interrupt);
+        FinishedRun::run_seed(
+            session.runner,
+            scenario,
+            &seed,
+            Verification::Never,
+            interrupt,
+        )
+    });
+    run?;
+    used.add_all(declared);
+
+    match used.find_replacement(&first.executables) {
+        Some(name) => {
+            let name = name.escape_debug();
+            Err(journal.reject(&format!(
+                "seed {seed} now uses `{name}` instead of another file"
+            )))
+        }
+        None => Ok(()),
+    }
+}
+
+/// All states of fast runs would take many times the room of their rows. So the journal has only
+/// their new states, and the runs of the unfinished batch are repeated.
+fn restore_guide(
+    journal: &Journal,
+    plan: &SweepPlan,
+    (guides, place): (&SweepGuides, usize),
+    session: &CommandContext,
+) -> Result<()> {
+    let Some(mut guide) = guides.lock_guide(place) else {
+        return Ok(());
+    };
+
+    let subject = &plan.scenarios[place];
+    let restored = match subject.journals_all_states() {
+        true => journal.count_runs(),
+        false => journal.count_runs() / Guide::BATCH * Guide::BATCH,
+    };
+
+    let mut repeated: Vec<ForkedSeed> = Vec::new();
+    let runs = journal.read_runs()?.filter(|run| run.regression.is_none());
+    for (index, run) in (0..).zip(runs) {
+        let seed = parse_row(&run)?.forked_seed();
+        match run.guide {
+            Some(entry) if index < restored => guide.add_entry(seed, entry),
+            _ => repeated.push(seed),
+        }
+    }
+
+    let count = repeated.len() as u64;
+    let bar = create_progress_bar(Some(count), "repeated seeds", session.quiet);
+    let (runner, interrupt) = (session.runner, &session.interrupt);
+
+    let work = |index: u64| {
+        let (scenario, seed) = (&subject.scenario, &repeated[index as usize]);
+        let run = FinishedRun::run_seed(runner, scenario, seed, Verification::Never, interrupt)?;
+        Ok(Box::new(run.discard_history_unless_failed()))
+    };
+    let deliver = |_, run: Result<Box<FinishedRun>, Interrupted>| -> Result<()> {
+        guide.add_run(&run?.outcome);
+        bar.inc(1);
+        Ok(())
+    };
+
+    let window = Guide::LAG as usize;
+    let result = in_batches(count, plan.count_threads(), window, work, deliver);
+    bar.finish_and_clear();
+    result
+}
+
+fn parse_row(run: &RunEntry) -> Result<Record> {
+    Record::parse(&run.row).ok_or_else(|| "a journal has an invalid row".to_owned().into())
+}
+
 /// Returns the regression seeds among the runs.
 fn add_earlier_runs(
     journal: &Journal,
@@ -69,9 +162,8 @@ fn add_earlier_runs(
 ) -> Result<BTreeSet<String>> {
     let mut regressions = BTreeSet::new();
 
-    journal.read_runs(|run| {
-        let record = Record::parse(&run.row);
-        let record = record.ok_or_else(|| "a journal has an invalid row".to_owned())?;
+    for run in journal.read_runs()? {
+        let record = parse_row(&run)?;
         let is_regression = run.regression.is_some();
 
         let similar = match run.regression {
@@ -102,8 +194,7 @@ fn add_earlier_runs(
         if similar == 1 {
             sweep.print_run_result(&record, None, is_regression, similar, session)?;
         }
-        Ok(())
-    })?;
+    }
 
     sweep.mark_runs_as_resumed();
     Ok(regressions)
@@ -114,6 +205,7 @@ pub(super) struct RunAdditions<'a> {
     pub(super) regression: Option<RegressionRun>,
     pub(super) is_new_regression: bool,
     pub(super) executables: &'a Executables,
+    pub(super) guide: Option<GuideEntry>,
     /// The number of the sweep's warnings before this run.
     pub(super) earlier_warnings: usize,
 }
@@ -124,7 +216,7 @@ impl ScenarioSweep<'_> {
         &mut self,
         record: &Record,
         outcome: &Outcome,
-        additions: &RunAdditions<'_>,
+        additions: RunAdditions<'_>,
     ) -> Result<()> {
         let was_unchanged = self.executables.find_changed().is_none();
         let mut executables = self.executables.add_all(additions.executables);
@@ -163,6 +255,7 @@ impl ScenarioSweep<'_> {
             regression: additions.regression,
             is_new_regression: additions.is_new_regression,
             ingredients: (ingredients.filter(|_| additions.regression.is_none())).cloned(),
+            guide: additions.guide,
             executables,
             warnings,
         })?)

@@ -72,6 +72,7 @@ use shared_memory::{Origin, SharedMemory};
 pub(super) use sockets::{SocketEvent, Sockets};
 pub(crate) use syncs::SyncOutcome;
 
+use super::Inspection;
 #[cfg(unix)]
 use super::native::inspect_other_program;
 use super::wire::image::Image;
@@ -382,6 +383,12 @@ impl Kernel {
                 };
                 return Ok(Reply::with_bytes(wire::encode(&answer)));
             }
+            Request::Load { path } => {
+                let path = real_files::convert_name(path);
+                if !path.starts_with(self.folder.path()) {
+                    Inspection::report_load(path);
+                }
+            }
             Request::Introduce { process } => self.processes.introduce(program, *process),
             Request::AwaitLock { waiter, owner } => self.processes.await_lock(*waiter, *owner)?,
             Request::Fork { child } => self.shared_memory.inherit(caller, (program, *child)),
@@ -487,6 +494,7 @@ impl Kernel {
             Request::WakeHost {} => self.wake_other_programs(program),
             Request::Memory { .. }
             | Request::InspectExecutable { .. }
+            | Request::Load { .. }
             | Request::Introduce { .. }
             | Request::AwaitLock { .. }
             | Request::Refresh {} => {}

@@ -275,6 +275,8 @@ declare_enum! {
         /// Returns the reason why the executable at this real path cannot be simulated, which is empty if
         /// it can, and its image.
         InspectExecutable { path: Vec<u8> },
+        /// The process has mapped the library at this real path, or has opened the file for reading.
+        Load { path: Vec<u8> },
         /// Has real ids. Fails if the wait for a lock of a file closes a cycle. The owner 0 ends the wait.
         AwaitLock { waiter: u32, owner: u32 },
         /// The news before each turn are for this process from now on.

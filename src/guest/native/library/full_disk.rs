@@ -72,7 +72,7 @@ impl<'a> MappedByte<'a> {
     }
 }
 
-fn read_maps() -> Vec<u8> {
+pub(crate) fn read_maps() -> Vec<u8> {
     let mut maps = Vec::new();
     let Ok(descriptor) = kernel::open(c"/proc/self/maps", 0) else {
         return maps;

@@ -67,6 +67,7 @@ mod kernel;
 mod layouts;
 mod limits;
 mod link;
+mod loaded_files;
 #[allow(unsafe_code)]
 mod loader;
 mod locks;

@@ -103,6 +103,11 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
     with(|process| {
         process.recognise(descriptor, &status, false);
 
+        let only_reads = flags & (ACCESS_MODE | O_PATH) == 0;
+        if only_reads && system_file.is_none() && status.kind() == FileType::Regular {
+            process.report_opened_file(descriptor);
+        }
+
         let file = process.find_open_file(descriptor)?;
         file.was_emptied.set(is_emptied);
         if let Some(name) = system_file.and_then(SystemFile::find_name) {

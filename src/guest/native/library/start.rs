@@ -142,6 +142,8 @@ impl Startup {
         traps::install()?;
         process.link.say(format_args!("hello"));
 
+        process.report_libraries();
+
         let member = *process.member();
         process.introduce(&member);
 
