@@ -165,7 +165,7 @@ fn what_cannot_be_simulated_is_a_usage_error_in_every_command() {
     let cases = [
         ("queues", "n0 calls `msgget`, which atropos cannot simulate"),
         ("io-uring", "after it had tried `io_uring_setup`"),
-        ("--set program.turn_timeout=1s counts", "let the loop yield"),
+        ("--set program.turn_timeout=1s counts", "yield or sleep"),
         ("--set program.turn_timeout=1s loops", "the loop is endless"),
         (
             "binds",
