@@ -52,7 +52,7 @@ pub(crate) struct ScenarioSweep<'a> {
     subject: &'a SweepScenario,
     /// If a shard is missing, `atropos merge` saves no table.
     pub(crate) table: Option<SweepTable>,
-    /// `None` in `atropos merge` and in a guided sweep.
+    /// `None` in `atropos merge`.
     pub(super) journal: Option<Journal>,
     pub(super) resumed: ResumedRuns,
     pub(super) executables: Executables,
