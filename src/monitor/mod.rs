@@ -62,7 +62,7 @@ pub(crate) use registers::WriteLog;
 pub use registers::{Incarnation, RegisterEvent, RegisterMonitors, Tag};
 pub use roles::RoleMonitors;
 #[cfg(feature = "epaxos")]
-pub(crate) use slots::{CHOSEN_BY_QUORUM, MONOTONE_ACCEPTORS, ONE_PROPOSAL};
+pub(crate) use slots::{CHOSEN_BY_QUORUM, CHOSEN_SURVIVES, MONOTONE_ACCEPTORS, ONE_PROPOSAL};
 pub use slots::{SlotEvent, SlotMonitors};
 pub(crate) use state_events::{StateEffect, StateEvent, ValueVersion};
 pub use state_machines::CONVERGENCE;
@@ -139,6 +139,14 @@ pub trait Monitor<O> {
     /// Returns true if any check has found a violation.
     fn is_violated(&self) -> bool {
         !self.violations().found.is_empty()
+    }
+
+    /// Returns true if a violation ends the run. A check that is younger than its protocol must let
+    /// the run go on, or the digests of failing runs would change.
+    #[doc(hidden)]
+    #[inline]
+    fn has_fatal_violation(&self) -> bool {
+        self.is_violated()
     }
 
     /// Returns the first violation of the check with the name `invariant`.

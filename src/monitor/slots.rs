@@ -94,7 +94,7 @@ pub(crate) const ONE_PROPOSAL: CheckSpec = CheckSpec {
     doc: "In each ballot, a slot has at most one proposed value.",
 };
 
-const CHOSEN_SURVIVES: CheckSpec = CheckSpec {
+pub(crate) const CHOSEN_SURVIVES: CheckSpec = CheckSpec {
     name: "chosen-survives",
     doc: "Once a value is chosen for a slot, no acceptor accepts another value for that slot in a later ballot.",
 };

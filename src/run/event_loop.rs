@@ -199,7 +199,7 @@ fn execute_events<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             }
         }
 
-        if observer.impossible.is_some() || observer.monitor.is_violated() {
+        if observer.impossible.is_some() || observer.monitor.has_fatal_violation() {
             return Some(RunEnd::Violation);
         }
 

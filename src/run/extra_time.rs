@@ -97,6 +97,11 @@ impl<'a> ExtraTime<'a> {
         watcher: &mut dyn Watcher,
         outcome: &mut Outcome,
     ) {
+        // The run has outlived a violation, which the extra time would take for its own.
+        if self.execution.monitor().is_violated() {
+            return;
+        }
+
         let end = outcome.ended;
         let result = catch_panic_in_sweep(|| self.execute(end, has_recovered, watcher));
         outcome.private_mut().log.events_of_extra_time =

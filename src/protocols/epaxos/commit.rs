@@ -14,6 +14,7 @@ use super::recovery::Recovery;
 use crate::base::{Ballot, NodeId};
 use crate::process::Context;
 use crate::replication::NodeSet;
+use crate::workload::Operation;
 
 /// The work of a coordinator on one instance.
 pub(super) struct Attempt {
@@ -240,12 +241,7 @@ impl EPaxos {
         }
 
         if self.log.entry(id).instance.phase == Phase::Initial {
-            let operation = proposal.command.operation;
-            let known = self.find_uses(operation.key()).find_conflicts(operation);
-
-            // The leader knows its row, whose messages can arrive in any order.
-            let mut deps = proposal.deps.union(known).union(&self.store.no_ops);
-            deps.set(id.leader, proposal.deps.get(id.leader));
+            let deps = self.add_known_conflicts(id, proposal.command.operation, &proposal.deps);
 
             let is_fast_vote = match vote {
                 FastVote::IfUnchanged => deps == proposal.deps,
@@ -269,6 +265,20 @@ impl EPaxos {
         self.send(id.leader, Message::PreAccepted { id, deps }, ctx);
     }
 
+    fn add_known_conflicts(
+        &mut self,
+        id: InstanceId,
+        operation: Operation,
+        proposed: &Frontier,
+    ) -> Frontier {
+        let known = self.find_uses(operation.key()).find_conflicts(operation);
+        let mut deps = proposed.union(known).union(&self.store.no_ops);
+
+        // The leader knows its row, whose messages can arrive in any order.
+        deps.set(id.leader, proposed.get(id.leader));
+        deps
+    }
+
     pub(super) fn on_pre_accepted(
         &mut self,
         from: NodeId,
@@ -276,6 +286,10 @@ impl EPaxos {
         deps: &Frontier,
         ctx: &mut Context<Self>,
     ) {
+        if self.config.bugs.counts_late_pre_accepts {
+            self.on_accepted(from, id, Ballot::NONE, ctx);
+        }
+
         let Some(Attempt {
             responded,
             stage: Stage::PreAccept(round),
@@ -337,15 +351,29 @@ impl EPaxos {
         decision: &Decision,
         ctx: &mut Context<Self>,
     ) {
-        if !self.join_ballot(from, id, ballot, ctx) {
+        let joined = match self.log.get(id) {
+            Some(entry) if self.config.bugs.accepts_below_promise => {
+                ballot.max(entry.instance.promised)
+            }
+            _ => ballot,
+        };
+        if !self.join_ballot(from, id, joined, ctx) {
             return;
         }
 
+        let mut decision = *decision;
+        if self.config.bugs.extends_accepted_deps
+            && from != self.id
+            && let Some(Command { operation, .. }) = decision.command
+        {
+            decision.deps = self.add_known_conflicts(id, operation, &decision.deps);
+        }
+
         let entry = self.log.entry(id);
-        if (entry.instance.phase, &entry.instance.decision) != (Phase::Accepted(ballot), decision) {
+        if (entry.instance.phase, entry.instance.decision) != (Phase::Accepted(ballot), decision) {
             let instance = entry.edit_instance();
             instance.phase = Phase::Accepted(ballot);
-            instance.decision = *decision;
+            instance.decision = decision;
 
             self.save(id, ctx);
             if from != self.id {
@@ -356,7 +384,7 @@ impl EPaxos {
         ctx.observe(Event::Accepted {
             id,
             ballot,
-            decision: *decision,
+            decision,
         });
         self.send(from, Message::Accepted { id, ballot }, ctx);
     }

@@ -7,8 +7,8 @@ use super::votes::Votes;
 use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime};
 use crate::monitor::{
-    CHOSEN_BY_QUORUM, CommitPaths, Evidence, MONOTONE_ACCEPTORS, Monitor, ONE_PROPOSAL,
-    ObservationId, ObservationSummary, Observations, Subject, Violations,
+    CHOSEN_BY_QUORUM, CHOSEN_SURVIVES, CommitPaths, Evidence, MONOTONE_ACCEPTORS, Monitor,
+    ONE_PROPOSAL, ObservationId, ObservationSummary, Observations, Subject, Violations,
 };
 use crate::replication::quorum::majority_size;
 
@@ -34,6 +34,7 @@ pub(super) const CHECKS: &[CheckSpec] = &[
     ONE_PROPOSAL,
     CHOSEN_BY_QUORUM,
     MONOTONE_ACCEPTORS,
+    CHOSEN_SURVIVES,
 ];
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -100,6 +101,8 @@ struct InstanceFacts {
     /// The first commit and the first execution, each with its node.
     commit: Option<(NodeId, Decision)>,
     execution: Option<(NodeId, Frontier)>,
+    /// True if the leader has chosen `commit` on the fast path.
+    is_fast: bool,
     votes: Votes,
 }
 
@@ -130,6 +133,12 @@ impl InstanceMonitor {
     fn find_commit(&self, wanted: InstanceId) -> Option<ObservationId> {
         self.earlier
             .find_first(|_, event| matches!(event, Event::Committed { id, .. } if *id == wanted))
+    }
+
+    fn find_acceptance(&self, id: InstanceId, ballot: Ballot) -> Option<ObservationId> {
+        self.earlier.find_first(|_, event| {
+            matches!(*event, Event::Accepted { id: of, ballot: own, .. } if (of, own) == (id, ballot))
+        })
     }
 
     /// `kind` and `action` describe the step of `node` in `ballot`.
@@ -182,13 +191,44 @@ impl InstanceMonitor {
             "{node} accepts {decision:?} in ballot {ballot:?} of instance {id:?}, which already \
              has {known:?}"
         );
-        let first = self.earlier.find_first(|_, event| {
-            matches!(*event, Event::Accepted { id: of, ballot: own, .. } if (of, own) == (id, ballot))
-        });
 
         Err(Evidence::new("second-value", message)
             .with_nodes([node])
-            .with_clash(first))
+            .with_clash(self.find_acceptance(id, ballot)))
+    }
+
+    /// A value is chosen by a fast commit, or once a majority has accepted it, even if no node knows
+    /// that. `node` has just voted or committed in `ballot`.
+    fn check_survival(&self, node: NodeId, id: InstanceId, ballot: Ballot) -> Result<(), Evidence> {
+        let facts = &self.rows[id.leader.index()][id.number as usize];
+        let choice = match &facts.commit {
+            Some((_, decision)) if facts.is_fast => Some((Ballot::NONE, decision)),
+            _ => facts.votes.find_first_choice(self.rows.len()),
+        };
+
+        let Some((chosen_in, chosen)) = choice else {
+            return Ok(());
+        };
+        let Some((later, other)) = facts.votes.find_other_value_after(chosen_in, chosen) else {
+            return Ok(());
+        };
+
+        let evidence = if ballot == later {
+            let message = format!(
+                "{node} accepts {other:?} in ballot {later:?} of instance {id:?}, but {chosen:?} \
+                 was chosen in ballot {chosen_in:?}"
+            );
+            let choice = self.find_commit(id).or(self.find_acceptance(id, chosen_in));
+            Evidence::new("accepted-after-choice", message).with_clash(choice)
+        } else {
+            let message = format!(
+                "in instance {id:?}, {chosen:?} is chosen in ballot {chosen_in:?}, but {other:?} \
+                 was accepted in ballot {later:?}"
+            );
+            Evidence::new("chosen-after-acceptance", message)
+                .with_clash(self.find_acceptance(id, later))
+        };
+        Err(evidence.with_nodes([node]))
     }
 
     /// The size of a fast quorum is a choice of the protocol, which `AGREEMENT` judges.
@@ -359,6 +399,9 @@ impl Monitor<Event> for InstanceMonitor {
 
                 let proposal = self.check_proposal(node, id, ballot, decision);
                 self.violations.record(at, ONE_PROPOSAL, proposal);
+
+                let survival = self.check_survival(node, id, ballot);
+                self.violations.record(at, CHOSEN_SURVIVES, survival);
             }
             Event::Committed {
                 id,
@@ -393,6 +436,13 @@ impl Monitor<Event> for InstanceMonitor {
 
                 let agreement = self.check_agreement(node, id, decision);
                 self.violations.record(at, AGREEMENT, agreement);
+
+                if path == Some(Path::Fast) {
+                    self.find_facts(id).is_fast = true;
+
+                    let survival = self.check_survival(node, id, Ballot::NONE);
+                    self.violations.record(at, CHOSEN_SURVIVES, survival);
+                }
             }
             Event::Executed {
                 id,
@@ -415,6 +465,13 @@ impl Monitor<Event> for InstanceMonitor {
 
     fn violations(&self) -> &Violations {
         &self.violations
+    }
+
+    fn has_fatal_violation(&self) -> bool {
+        let is_fatal = |check: &CheckSpec| {
+            check.name != CHOSEN_SURVIVES.name && self.violation(check.name).is_some()
+        };
+        self.is_violated() && CHECKS.iter().any(is_fatal)
     }
 
     fn summarize(&self, event: &Event) -> ObservationSummary {

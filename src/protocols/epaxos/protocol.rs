@@ -57,6 +57,14 @@ crate::protocol! {
                                  which its search finds them.",
         stops_at_no_op: "If a dependency has become a no-op, a command does not wait for the earlier \
                          commands of that leader.",
+        accepts_below_promise: "A node accepts a value in a ballot below its promise.",
+        promise_not_persisted: "A node keeps its promise only in memory, and forgets it in a crash.",
+        extends_accepted_deps: "A node adds the conflicts that it knows to the value of an `Accept`, \
+                                as it does for a `PreAccept`.",
+        counts_late_pre_accepts: "On the slow path, a leader counts a late response to `PreAccept` \
+                                  as an acceptance.",
+        ignores_accepted_values: "A recovery looks only at fast votes, and ignores the values that \
+                                  nodes have accepted.",
     }
     moments {
         STORED: "A node received new data, which may not be durable yet. The target `peer` is the \
@@ -107,6 +115,15 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
         ["thrifty", "recovery_timeout", "snapshot_chunk"],
     );
     effects.require(
+        config.nodes > 1,
+        "a single node has no rival and no slow path",
+        [
+            "epaxos/accepts-below-promise",
+            "epaxos/extends-accepted-deps",
+            "epaxos/counts-late-pre-accepts",
+        ],
+    );
+    effects.require(
         config.fast_quorum() > config.majority(),
         "with this number of nodes, a fast quorum is a majority: try 7",
         ["epaxos/fast-quorum-is-majority"],
@@ -118,6 +135,7 @@ fn declare_effects(config: &Config, effects: &mut Effects<'_>) {
     );
 
     effects.require_crash(["epaxos/announces-unsynced-commit"]);
+    effects.require_crash_after_omitted_write(["epaxos/promise-not-persisted"]);
     effects.require_spare_disk(config.nodes > 2);
 }
 

@@ -101,6 +101,7 @@ pub(super) fn choose_plan(
 
     for (_, instance) in promises {
         match (instance.phase, instance.proposal) {
+            (Phase::Accepted(_), _) if config.bugs.ignores_accepted_values => {}
             (Phase::Accepted(ballot), _) => accepted.push((ballot, instance.decision)),
             (Phase::PreAccepted { is_fast_vote: true }, Some(proposal)) => {
                 let deps = instance.decision.deps;
@@ -247,7 +248,9 @@ impl EPaxos {
             *accepted = ballot;
         }
 
-        self.save(id, ctx);
+        if !self.config.bugs.promise_not_persisted {
+            self.save(id, ctx);
+        }
         ctx.observe(Event::Promised {
             id,
             ballot,

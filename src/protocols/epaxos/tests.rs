@@ -307,6 +307,48 @@ fn monitor_finds_two_values_in_one_ballot() {
     }
 }
 
+/// Node 2 accepts a no-op in a recovery that has asked no other node.
+fn accept_no_op(cluster: &mut Cluster, id: InstanceId) {
+    let accept = Message::Accept {
+        id,
+        ballot: Ballot::new(9, NodeId(0)),
+        decision: Decision::default(),
+    };
+    cluster.deliver((0, 2, accept));
+    cluster.in_transit.retain(|(from, ..)| *from != 2);
+}
+
+#[test]
+fn monitor_finds_a_vote_against_a_chosen_value() {
+    for (is_fast, lost, violation) in [
+        (true, "Commit", Some("chosen-survives")),
+        (true, "PreAccepted", None),
+        (false, "Accepted", Some("chosen-survives")),
+        (false, "Accept", None),
+    ] {
+        for is_no_op_first in [false, true] {
+            let mut cluster = Cluster::new(&ask_all(3));
+            let id = cluster.write(0);
+
+            if !is_fast {
+                let decision = cluster.nodes[0].0.log.entry(id).instance.decision;
+                cluster.call(0, |node, host| {
+                    node.start_accept(id, Ballot::NONE, decision, host);
+                });
+            }
+
+            if is_no_op_first {
+                accept_no_op(&mut cluster, id);
+            }
+            cluster.exchange(&[0, 1], &[lost]);
+            accept_no_op(&mut cluster, id);
+
+            assert_eq!(cluster.find_violation(), violation, "{lost}");
+            assert!(!cluster.monitor.has_fatal_violation());
+        }
+    }
+}
+
 #[test]
 fn monitor_finds_a_commit_without_a_quorum() {
     let mut fast = Cluster::new(&ask_all(3));

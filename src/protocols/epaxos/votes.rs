@@ -3,6 +3,7 @@
 use super::instance::{Decision, MAX_NODES};
 use crate::base::{Ballot, NodeId};
 use crate::replication::NodeSet;
+use crate::replication::quorum::majority_size;
 
 /// An instance on the fast path needs no allocation.
 #[derive(Clone, Default)]
@@ -65,6 +66,26 @@ impl Votes {
 
         known.nodes = known.nodes.with_node(node);
         Ok(())
+    }
+
+    /// Returns the lowest ballot in which a majority of `nodes` has accepted, and its value.
+    pub(super) fn find_first_choice(&self, nodes: usize) -> Option<(Ballot, &Decision)> {
+        let has_majority = |one: &&Acceptance| one.nodes.len(nodes as u32) >= majority_size(nodes);
+
+        let choices = self.acceptances.iter().filter(has_majority);
+        let first = choices.min_by_key(|one| one.ballot)?;
+        Some((first.ballot, &first.decision))
+    }
+
+    /// Returns a ballot above `ballot` in which a node has accepted another value than `decision`.
+    pub(super) fn find_other_value_after(
+        &self,
+        ballot: Ballot,
+        decision: &Decision,
+    ) -> Option<(Ballot, &Decision)> {
+        let mut later = self.acceptances.iter().filter(|one| one.ballot > ballot);
+        let other = later.find(|one| one.decision != *decision)?;
+        Some((other.ballot, &other.decision))
     }
 
     pub(super) fn count_pre_accepts(&self) -> usize {
