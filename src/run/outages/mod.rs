@@ -486,10 +486,13 @@ impl OutageMeter<'_> {
             let waited = waits.iter().fold(SimDuration::ZERO, |sum, (start, end)| {
                 sum + end.since(*start)
             });
+
+            // Clients that wait for a lost request get no answers from a working cluster either.
+            let would_see_answers = self.requests.cover_whole_waits();
             let is_short_pause = |(_, from): &Period, (to, _): &Period| {
                 waits.len() >= WAITS_OF_LASTING_OUTAGE
                     || to.since(*from) <= waited.max(MIN_LONG_PAUSE)
-                    || !has_time_in(&cluster.answers, (*from, *to))
+                    || (would_see_answers && !has_time_in(&cluster.answers, (*from, *to)))
             };
 
             outages.extend(waits.chunk_by(is_short_pause));
@@ -853,7 +856,11 @@ mod tests {
         };
 
         assert_eq!(measure(Kind::Ok, "pause", 8_000, 3), 3_000);
-        assert_eq!(measure(Kind::Ok, "pause", 3_990, 1), 3_000);
+        assert_eq!(measure(Kind::Ok, "pause", 3_990, 1), 2_990);
+
+        // TCP has repeated the request after 1 s and after 3 s.
+        assert_eq!(measure(Kind::Ok, "pause", 2_500, 1), 1_500);
+        assert_eq!(measure(Kind::Ok, "admin", 990, 1), 1_000);
 
         assert_eq!(measure(Kind::Ok, "pause", 3_990, 3), 100);
         assert_eq!(measure(Kind::Ok, "admin", 990, 3), 100);
@@ -861,16 +868,18 @@ mod tests {
     }
 
     #[test]
-    fn fault_between_two_distant_requests_separates_them() {
-        let writes = [
-            (0, 0, 5, Kind::Ok),
-            (0, 1_000, 21_000, Kind::Info),
-            (0, 21_010, 41_010, Kind::Info),
-            (0, 41_020, 41_025, Kind::Ok),
-        ];
+    fn distant_requests_form_one_outage_only_if_they_are_many_and_meet_the_same_faults() {
         let requests = Requests::new(None, SimDuration::from_ms(100));
 
-        for (faults, expected) in [(&[at(990)][..], 20_110), (&[at(990), at(20_000)], 100)] {
+        for (count, faults, expected) in [
+            (5, &[at(990)][..], 40_100),
+            (4, &[at(990)], 100),
+            (5, &[at(990), at(20_000)], 100),
+        ] {
+            let starts = (0..count).map(|index| 1_000 + index * 10_000);
+            let mut writes = vec![(0, 0, 5, Kind::Ok)];
+            writes.extend(starts.map(|start| (0, start, start + 9_990, Kind::Info)));
+
             let summary = measure_with(&writes, 60_000, &requests, faults);
             assert_eq!(longest_ms(summary), Some(expected));
             assert!(summary.longest.unwrap().is_lower_bound);

@@ -10,6 +10,9 @@ use crate::base::{SimDuration, SimTime};
 use crate::history::{History, HistoryOperation};
 use crate::run::FaultOccurrence;
 
+/// The longest first timeout of TCP, which is that of a SYN. Each further one is twice as long.
+const FIRST_RETRANSMISSION: SimDuration = SimDuration::from_secs(1);
+
 pub(in crate::run) struct Requests {
     /// The last part of a wait, in which the cluster may have recovered unseen. `None` if that is
     /// all the time after the first request.
@@ -20,6 +23,7 @@ pub(in crate::run) struct Requests {
     /// `Some` if a late answer covers its wait. It does not if the wait meets one of these periods,
     /// in which a fault may have ended.
     fault_ends: Option<Vec<Period>>,
+    has_single_node: bool,
 }
 
 impl Requests {
@@ -28,6 +32,7 @@ impl Requests {
         blind_time: Some(SimDuration::ZERO),
         first_requests: Vec::new(),
         fault_ends: None,
+        has_single_node: false,
     };
 
     /// `retry` is the [`retry_interval`](crate::process::Client::retry_interval) of the clients.
@@ -44,8 +49,8 @@ impl Requests {
     }
 
     /// The client of a program has one connection, on which a new request would wait behind the
-    /// pending one. But an answer at the end of a fault may come from a node that another one has
-    /// long replaced.
+    /// pending one. But an answer after the end of a fault may come from a node that another one has
+    /// long replaced, or may have waited for TCP to repeat a segment.
     pub(in crate::run) fn count_late_answers(&mut self, faults: &[FaultOccurrence], nodes: u32) {
         let find_end = |fault: &FaultOccurrence| match fault.kind {
             // The length of a command such as `pause-process` is unknown.
@@ -53,8 +58,8 @@ impl Requests {
             _ => (fault.at < fault.until).then_some((fault.until, fault.until)),
         };
 
-        let ends = faults.iter().filter(|_| nodes > 1).filter_map(find_end);
-        self.fault_ends = Some(ends.collect());
+        self.fault_ends = Some(faults.iter().filter_map(find_end).collect());
+        self.has_single_node = nodes == 1;
     }
 
     /// Leaves out the time behind the `in_flight` pending operations of a client, because it
@@ -116,16 +121,26 @@ impl Requests {
         min_outage: SimDuration,
     ) -> SimDuration {
         let wait = attempt.ended.since(attempt.invoked);
+        let shortest = min_outage.min(wait);
 
-        let meets_wait = |(from, to): &Period| *from <= attempt.ended && attempt.invoked < *to;
         if attempt.result == AttemptResult::Answered
             && let Some(ends) = &self.fault_ends
-            && !ends.iter().any(meets_wait)
         {
-            return wait;
+            let meets_wait = |(from, to): &&Period| *from <= attempt.ended && attempt.invoked < *to;
+            let Some(first_end) = ends.iter().filter(meets_wait).map(|(from, _)| *from).min()
+            else {
+                return wait;
+            };
+
+            if self.has_single_node {
+                let doubled = wait - FIRST_RETRANSMISSION.min(wait);
+                let last_lost_segment = SimDuration::from_ns(doubled.as_ns() / 2);
+                let until_end = first_end.since(attempt.invoked);
+                return shortest.max(last_lost_segment).max(until_end);
+            }
         }
 
         let blind_time = self.blind_time.unwrap_or(wait).min(wait);
-        (wait - blind_time).max(min_outage.min(wait))
+        (wait - blind_time).max(shortest)
     }
 }
