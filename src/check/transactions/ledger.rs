@@ -3,7 +3,9 @@
 //! A read must show each transfer that completed before it began, and none that failed or began
 //! after it. Any other transfer is *open*, and the read shows it as a whole or not at all.
 //!
-//! Each read is judged on its own, so it may lack an open transfer that an earlier read has shown.
+//! A read must also follow from the last read that ended before it began, so it cannot lack an open
+//! transfer that the earlier one has shown. Concurrent reads are not compared with each other.
+//!
 //! The choice of the open transfers is a subset sum. A read for which it takes too long passes.
 
 use std::collections::BTreeMap;
@@ -38,8 +40,19 @@ struct Ledger {
     accounts: BTreeMap<Value, usize>,
     /// In the order of their invocations. The reversals of [`Ledger::start_from_read`] come first.
     transfers: Vec<Transfer>,
+    reversals: usize,
     /// The balances without any transfer.
     initial: Vec<i128>,
+}
+
+/// A read that the transfers explain.
+struct Snapshot {
+    transaction: u32,
+    invoked: u32,
+    returned: u32,
+    balances: Vec<i128>,
+    /// The transfers that it may show or lack.
+    open: Vec<usize>,
 }
 
 /// `reads` have no other anomaly, and are in the order of their invocations. Without the `initial`
@@ -159,6 +172,7 @@ impl Ledger {
             }
         }
 
+        self.reversals = reversals.len();
         self.transfers.splice(..0, reversals);
     }
 
@@ -175,6 +189,10 @@ impl Ledger {
         let mut unsettled: Vec<usize> = Vec::new();
         let mut started = 0;
         let mut unknown = 0;
+
+        let mut search_between_reads = Search::new(transfers);
+        let mut running: Vec<Snapshot> = Vec::new();
+        let mut previous: Option<Snapshot> = None;
 
         for read in reads {
             let transaction = transactions.get(read.transaction);
@@ -203,20 +221,68 @@ impl Ledger {
 
             let open = Vec::from_iter(unsettled.iter().copied().chain(overlapping));
             let found = self.list_balances(read);
-            let Some(account) = search.find_unexplained_account(&settled, &found, &open) else {
-                continue;
+            let mut report = |account: usize, settled: &[i128], open: usize, since: Option<u32>| {
+                let involved = Vec::from_iter([read.transaction].into_iter().chain(since));
+                findings.add(AnomalyType::WrongBalance, &involved, || {
+                    let evidence = Evidence::Transfers {
+                        found: found[account],
+                        expected: settled[account],
+                        open: open as u64,
+                    };
+                    (Some(self.names[account].clone()), evidence)
+                });
             };
 
-            let involved = Vec::from_iter([read.transaction].into_iter().chain(reference));
-            findings.add(AnomalyType::WrongBalance, &involved, || {
-                let evidence = Evidence::Transfers {
-                    found: found[account],
-                    expected: settled[account],
-                    open: open.len() as u64,
-                };
-                (Some(self.names[account].clone()), evidence)
+            if let Some(account) = search.find_unexplained_account(&settled, &found, &open) {
+                report(account, &settled, open.len(), reference);
+                continue;
+            }
+
+            let ended = running.extract_if(.., |one| one.returned < transaction.invoked);
+            previous = ended.chain(previous).max_by_key(|one| one.invoked);
+
+            // Without open transfers, the earlier read says no more than the completed ones.
+            if let Some(earlier) = previous.as_ref().filter(|one| !one.open.is_empty()) {
+                let (settled, open) =
+                    self.continue_from(earlier, transaction.invoked, transaction.returned);
+                if open.len() <= MAX_OPEN_TRANSFERS
+                    && let Some(account) =
+                        search_between_reads.find_unexplained_account(&settled, &found, &open)
+                {
+                    report(account, &settled, open.len(), Some(earlier.transaction));
+                    continue;
+                }
+            }
+
+            running.push(Snapshot {
+                transaction: read.transaction,
+                invoked: transaction.invoked,
+                returned: transaction.returned,
+                balances: found,
+                open,
             });
         }
+    }
+
+    /// Returns the balances that a later read has at least reached, and the transfers that it may add.
+    fn continue_from(
+        &self,
+        earlier: &Snapshot,
+        invoked: u32,
+        returned: u32,
+    ) -> (Vec<i128>, Vec<usize>) {
+        let count_before = |event| self.transfers.partition_point(|one| one.invoked < event);
+        let mut settled = earlier.balances.clone();
+        let mut open = earlier.open.clone();
+        open.retain(|index| *index >= self.reversals);
+
+        for index in count_before(earlier.returned)..count_before(returned) {
+            match self.transfers[index].acknowledged < invoked {
+                true => self.transfers[index].apply(&mut settled),
+                false => open.push(index),
+            }
+        }
+        (settled, open)
     }
 }
 

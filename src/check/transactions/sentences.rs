@@ -257,7 +257,7 @@ impl Anomaly {
                     "{first} read {found} as the balance of {key}, but the completed transfers give {expected}"
                 );
                 if self.roles.len() > 1 {
-                    text += &format!(", starting from the first read, {second}");
+                    text += &format!(", starting from the read {second}");
                 }
                 if *open > 0 {
                     let transfers = pluralize(*open, "transfer", "transfers");

@@ -104,23 +104,46 @@ fn run_bank(seed: u64, is_broken: bool) -> (Vec<Operation>, History) {
     (operations, history.unwrap())
 }
 
-fn is_explained(read: &Operation, operations: &[Operation]) -> bool {
-    let mut possible = vec![Balances::default()];
+/// `earlier` has ended before `read` began.
+fn is_explained(read: &Operation, earlier: Option<&Operation>, operations: &[Operation]) -> bool {
+    let mut possible = vec![earlier.map_or(Balances::default(), |one| one.balances)];
 
     for transfer in operations {
+        let precedes = |other: &Operation| transfer.outcome == "ok" && transfer.end < other.start;
         if transfer.is_read || transfer.outcome == "fail" || transfer.start > read.end {
+            continue;
+        }
+        if earlier.is_some_and(precedes) {
             continue;
         }
 
         let apply = |old: &Balances| std::array::from_fn(|at| old[at] + transfer.balances[at]);
         let applied: Vec<Balances> = possible.iter().map(apply).collect();
-        if transfer.outcome == "ok" && transfer.end < read.start {
+        if precedes(read) && earlier.is_none_or(|one| one.end < transfer.start) {
             possible.clear();
         }
         possible.extend(applied);
     }
 
     possible.contains(&read.balances)
+}
+
+fn count_wrong_reads(operations: &[Operation]) -> u64 {
+    let mut reads = Vec::from_iter(
+        operations
+            .iter()
+            .filter(|one| one.is_read && one.outcome == "ok"),
+    );
+    reads.sort_by_key(|read| read.start);
+    let mut right: Vec<&Operation> = Vec::new();
+
+    for read in &reads {
+        let earlier = right.iter().copied().rfind(|one| one.end < read.start);
+        if is_explained(read, None, operations) && is_explained(read, earlier, operations) {
+            right.push(read);
+        }
+    }
+    (reads.len() - right.len()) as u64
 }
 
 fn create_check(level: IsolationLevel) -> IsolationCheck {
@@ -138,10 +161,7 @@ fn wrong_balances_are_those_that_no_transfers_explain() {
 
     for seed in 0..500 {
         let (operations, history) = run_bank(seed, true);
-        let reads = (operations.iter()).filter(|one| one.is_read && one.outcome == "ok");
-        let wrong = reads
-            .filter(|read| !is_explained(read, &operations))
-            .count() as u64;
+        let wrong = count_wrong_reads(&operations);
 
         let expected = Vec::from_iter((wrong > 0).then_some((AnomalyType::WrongBalance, wrong)));
         let report = check_transactions(&history, &check).unwrap();

@@ -300,7 +300,14 @@ const EXAMPLES: &[(TransactionModel, &str, &str, &str)] = &[
         "0 ok read [5 0]; 0 ok transfer {:from 0 :to 1 :amount 2}; 0 ok read [5 0]",
         "wrong-balance",
         "T3 read 5 as the balance of account 0, but the completed transfers give 3, starting from \
-         the first read, T1",
+         the read T1",
+    ),
+    (
+        Bank,
+        "0 ok read [5 0]; 1 info transfer {:from 0 :to 1 :amount 2}; 0 ok read [3 2]; 0 ok read [5 0]",
+        "wrong-balance",
+        "T4 read 5 as the balance of account 0, but the completed transfers give 3, starting from \
+         the read T3. No choice among 1 transfer with an open outcome explains all its balances",
     ),
 ];
 
