@@ -95,6 +95,13 @@ impl CsvTable {
             return Err(vec![problem]);
         }
 
+        // A table of Markdown has an empty first column, and so can a part of a spreadsheet.
+        while below.iter().all(|row| row[0].text.is_empty()) {
+            for row in &mut below {
+                row.remove(0);
+            }
+        }
+
         let above = rows;
         let mut header = below.remove(0);
         let mut rows = below;
@@ -250,7 +257,7 @@ impl ParsedCsvRows {
             if is_last {
                 let row = std::mem::take(&mut row);
                 is_below_header |= is_header(&row);
-                if row.iter().any(|cell| !cell.text.is_empty()) {
+                if !row.iter().all(is_empty_or_rule) {
                     rows.push(row);
                 }
             }
@@ -277,6 +284,12 @@ impl ParsedCsvRows {
             separator,
         }
     }
+}
+
+/// Markdown has a rule such as `---:` below each header.
+fn is_empty_or_rule(cell: &CsvCell) -> bool {
+    let dashes = cell.text.trim_matches(':');
+    cell.text.is_empty() || (cell.text.len() >= 3 && dashes.chars().all(|one| one == '-'))
 }
 
 fn find_next_row(text: &str, mut at: usize, separator: char, is_below_header: bool) -> usize {

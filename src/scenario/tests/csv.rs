@@ -698,6 +698,8 @@ fn square_matrix_is_read_in_its_published_forms() {
         "Ping times,,,\nms,oslo,porto,lima\noslo,-,-,-\nporto,48,N/A,\nlima,210,172,—",
         "ms\toslo\tporto\tlima\noslo\t1\nporto\t48\t1\nlima\t210\t172\t1",
         "ms,oslo,porto\nporto,48\nlima,210,172",
+        ",ms,oslo,porto,\n,porto,48,,\n,lima,210,172,",
+        "| | oslo | porto |\n| --- | --: | :-: |\n| porto | 48 ms | |\n| lima | 210 ms | 172 ms |",
         "ms,porto,lima\noslo,48,210\nporto,,172",
         ",oslo,porto,lima\noslo,0,48ms,210 ms\nporto,48ms,0,172.0ms\nlima,210ms,172ms,0",
     ] {
