@@ -2,6 +2,8 @@
 
 import asyncio
 import concurrent.futures
+import functools
+import queue
 import unittest
 import uuid
 from decimal import Decimal
@@ -36,6 +38,9 @@ CASES = [
     ("lin-kv", "write", AssertionError(), UNKNOWN | {"warning": True}),
     ("lin-kv", "write", asyncio.CancelledError(), UNKNOWN),
     ("lin-kv", "write", type("Future", (), {"add_callback": None})(), MISTAKE),
+    ("lin-kv", "write", type("Pipeline", (list,), {"execute": None})(["SET"]), MISTAKE),
+    ("lin-kv", "write", type("Pipeline", (list,), {"execute": None})(), {}),
+    ("total-queue", "dequeue", queue.Empty(), UNKNOWN | {"warning": True}),
     ("lin-kv", "cas", True, {}),
     ("lin-kv", "cas", 1, {}),
     ("lin-kv", "cas", False, OTHER_VALUE),
@@ -122,7 +127,12 @@ class Results(unittest.TestCase):
             if store:
                 return store[0]
 
+        @functools.wraps(returns_sometimes)
+        def drops_result():
+            returns_sometimes()
+
         self.assertEqual(call("lin-kv", "read", forgets), MISTAKE)
+        self.assertEqual(call("lin-kv", "read", drops_result), MISTAKE)
         self.assertEqual(call("lin-kv", "read", returns_sometimes), {"value": None})
         self.assertEqual(call("lin-kv", "read", lambda: 1 if store else None), {"value": None})
         self.assertEqual(ask(open_session("lin-kv", "read", forgets), "write"), MISTAKE)
@@ -147,6 +157,14 @@ class Results(unittest.TestCase):
             for method in (generator, coroutine, stream, lambda: pool.submit(fail)):
                 for kind in ("add", "read"):
                     self.assertEqual(call("g-set", kind, method), UNKNOWN, method)
+
+    def test_forgotten_await_is_no_acknowledgement(self):
+        async def forgets():
+            asyncio.sleep(0)
+
+        module._watch_coroutines()
+        self.assertEqual(call("g-set", "add", forgets), UNKNOWN | {"warning": True})
+        self.assertEqual(call("g-set", "add", lambda: asyncio.sleep(0)), {})
 
     def test_async_client_keeps_its_event_loop(self):
         class Client:
