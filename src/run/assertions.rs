@@ -69,12 +69,14 @@ fn check_assertions(account: &AssertionAccount, first: Option<&str>) -> Option<C
         Some(phase) => format!("during {phase}: {}", failure.describe()),
         None => format!("at {}: {}", failure.at, failure.describe()),
     };
-    let lines = Vec::from_iter(
-        failures
-            .iter()
-            .map(describe)
-            .chain(account.unreadable.clone()),
-    );
+    let mut lines = Vec::from_iter(failures.iter().map(describe));
+    if account.has_further_failures {
+        let max = AssertionAccount::MAX_FAILURES;
+        lines.push(format!(
+            "further assertions have failed, but a run lists only {max}"
+        ));
+    }
+    lines.extend(account.unreadable.clone());
 
     Some(CheckResult {
         name: ASSERTIONS.name,

@@ -490,6 +490,9 @@ impl Kernel {
                     devices.sockets.note_end_of_process(&ports);
                 }
             }
+            Request::SearchMemory { real_id } => {
+                devices.sdk_output.search_ending_process(program, real_id)
+            }
             Request::TakeTurns {} => drop(self.takers.insert(program, process)),
             Request::WakeHost {} => self.wake_other_programs(program),
             Request::Memory { .. }

@@ -30,7 +30,7 @@ const MAX_WIDE_CHARACTERS: usize = 16 << 10;
 pub(in crate::guest) struct SdkOutput {
     folder: FileId,
     files: BTreeSet<FileId>,
-    /// The processes that have opened the file, and have not ended a line since then.
+    /// The processes that have opened the file, each with its unfinished line.
     writers: BTreeMap<Caller, OpenLine>,
     pub(in crate::guest) lines: Vec<(ProgramIndex, String)>,
     pub(in crate::guest) unread: BTreeSet<UnreadOutput>,
@@ -165,12 +165,23 @@ impl SdkOutput {
             let mut open = open.into_iter().filter_map(|file| own.find(file));
 
             if open.any(|id| self.files.contains(&id)) {
-                visit_memory(process, |bytes| {
-                    let found = find_assertions(bytes).into_iter();
-                    self.unread.extend(found.map(UnreadOutput::InMemory));
-                });
+                self.search_memory(process);
             }
         }
+    }
+
+    /// `_exit`, `exec` and a fatal signal flush nothing either.
+    pub(super) fn search_ending_process(&mut self, program: ProgramIndex, real_id: u32) {
+        if self.writers.keys().any(|(writer, _)| *writer == program) {
+            self.search_memory(real_id);
+        }
+    }
+
+    fn search_memory(&mut self, real_id: u32) {
+        visit_memory(real_id, |bytes| {
+            let found = find_assertions(bytes).into_iter();
+            self.unread.extend(found.map(UnreadOutput::InMemory));
+        });
     }
 
     fn accept_bytes(&mut self, caller: Caller, bytes: &[u8], now: SimTime) {
@@ -192,13 +203,11 @@ impl SdkOutput {
             add_line(&mut self.lines, caller, line.drain(..end).as_slice());
         }
 
-        if !line.is_empty() {
-            let open = OpenLine {
-                bytes: line,
-                last_write: now,
-            };
-            self.writers.insert(caller, open);
-        }
+        let open = OpenLine {
+            bytes: line,
+            last_write: now,
+        };
+        self.writers.insert(caller, open);
     }
 }
 

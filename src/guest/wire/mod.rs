@@ -283,6 +283,8 @@ declare_enum! {
         TakeTurns {},
         /// Only asks for the news.
         Refresh {},
+        /// The process has the output of the SDKs open, and is about to lose its memory.
+        SearchMemory { real_id: u32 },
         /// Another program of the host may wait for a Unix socket or a shared futex.
         WakeHost {},
     }

@@ -12,6 +12,8 @@ pub(crate) struct AssertionAccount {
     pub(crate) requirements: BTreeMap<Requirement, u64>,
     /// The first failure of each assertion, in the order of time.
     pub(crate) failures: Vec<FailedAssertion>,
+    /// True if more than [`AssertionAccount::MAX_FAILURES`] assertions have failed.
+    pub(crate) has_further_failures: bool,
     /// Those of the phases before the run wait here until it ends, so that they end no phase.
     earlier_failures: Vec<FailedAssertion>,
     /// The first of them, if it has kept the run from beginning.
@@ -34,7 +36,7 @@ pub(crate) struct FailedAssertion {
 
 impl AssertionAccount {
     /// A program can put a value into each message.
-    const MAX_FAILURES: usize = 32;
+    pub(crate) const MAX_FAILURES: usize = 32;
 
     pub(crate) fn add_failure(
         &mut self,
@@ -45,15 +47,21 @@ impl AssertionAccount {
     ) {
         let count = self.earlier_failures.len() + self.failures.len();
 
-        if !self.has_failure(message) && count < Self::MAX_FAILURES {
-            self.failures.push(FailedAssertion {
-                at,
-                phase: None,
-                host,
-                message: intern(message),
-                sentence: sentence.to_owned(),
-            });
+        if self.has_failure(message) {
+            return;
         }
+        if count >= Self::MAX_FAILURES {
+            self.has_further_failures = true;
+            return;
+        }
+
+        self.failures.push(FailedAssertion {
+            at,
+            phase: None,
+            host,
+            message: intern(message),
+            sentence: sentence.to_owned(),
+        });
     }
 
     pub(crate) fn has_failure(&self, message: &str) -> bool {

@@ -58,6 +58,11 @@ fn no_way_of_writing_loses_an_assertion() {
         (format!("{asserts} stdio true"), "valid"),
         (format!("{asserts} own-buffer false"), "unknown"),
         (format!("{asserts} own-buffer true"), "valid"),
+        (format!("{asserts} own-buffer-later false"), "unknown"),
+        (format!("{asserts} own-buffer-exit false"), "unknown"),
+        (format!("{asserts} own-buffer-exit true"), "valid"),
+        (format!("{asserts} own-buffer-abort false"), "unknown"),
+        (format!("{asserts} own-buffer-exec false"), "unknown"),
         (format!("{asserts} utf-16 false"), "unknown"),
         (format!("{asserts} utf-16 true"), "valid"),
         (format!("printf %s '{FAILURE}' >>$out"), "invalid"),
@@ -86,6 +91,20 @@ fn no_way_of_writing_loses_an_assertion() {
         if verdict != "valid" {
             assert_eq!(find_check(&results, "assertions").0, verdict, "{script}");
         }
+    }
+}
+
+#[test]
+fn report_says_that_it_omits_failures() {
+    for (count, has_more) in [(32, false), (33, true)] {
+        let script = format!(
+            "for n in $(seq {count}); do echo '{}'; done >>$out; sleep 9",
+            FAILURE.replace("\"m\"", "\"m'$n'\"")
+        );
+
+        let (_, detail) = find_check(&run(&create_host(&script, "", "")), "assertions");
+        assert!(detail.contains("`m32`"), "{detail}");
+        assert_eq!(detail.contains("further assertions"), has_more, "{detail}");
     }
 }
 

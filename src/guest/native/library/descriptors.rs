@@ -106,6 +106,16 @@ impl Process {
         descriptor > STDERR && file.is_some_and(|file| file.is_sdk_output.get())
     }
 
+    /// Call this function before the process loses its memory, which may have unwritten assertions.
+    pub(crate) fn offer_buffers(&mut self) {
+        let mut files = self.descriptors.files.values();
+
+        if files.any(|file| file.is_sdk_output.get()) {
+            let real_id = self.member().real_id;
+            self.announce(Request::SearchMemory { real_id });
+        }
+    }
+
     /// Returns `None` unless the descriptor has a path.
     pub(crate) fn name_folder(&mut self, descriptor: i32) -> Option<Vec<u8>> {
         let file = self.find_open_file(descriptor).ok()?;

@@ -78,6 +78,7 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
             image,
         };
 
+        process.offer_buffers();
         futex::abandon_all_mutexes(process);
         process.link.close();
 

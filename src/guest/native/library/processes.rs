@@ -237,6 +237,7 @@ pub(crate) fn die_at_once(signal: i32) -> ! {
 }
 
 fn prepare_end(process: &mut Process) {
+    process.offer_buffers();
     futex::abandon_all_mutexes(process);
 
     if let Some(stack) = process.borrowed_stack.take() {

@@ -37,11 +37,23 @@ static void write_assertion(const char *mode, const char *condition) {
         buffer_as_utf16(condition);
         return;
     }
-    if (strcmp(mode, "own-buffer") == 0) {
+    if (strncmp(mode, "own-buffer", 10) == 0) {
         setvbuf(file, buffer, _IOFBF, sizeof buffer);
     }
 
+    if (strstr(mode, "-later")) {
+        fprintf(file, LINE, "true");
+        fflush(file);
+    }
     fprintf(file, LINE, condition);
+
+    if (strstr(mode, "-exit")) {
+        _exit(0);
+    } else if (strstr(mode, "-abort")) {
+        abort();
+    } else if (strstr(mode, "-exec")) {
+        execlp("true", "true", NULL);
+    }
 }
 
 static void fill_mapping(const char *mode) {
