@@ -440,6 +440,11 @@ fn interrupted_sweep_can_be_resumed() {
 
     let journal = folder.read("results/test/sweep.journal");
     assert_eq!(journal.matches("\"saved\"").count(), 2);
+
+    for _ in 0..2 {
+        let err = folder.atropos(&format!("{command} --resume --for 1ms")).err;
+        assert!(err.contains("resuming test after"), "{err}");
+    }
 }
 
 #[expect(clippy::disallowed_methods, reason = "the test extends `PATH`")]

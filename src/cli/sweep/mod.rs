@@ -260,6 +260,10 @@ impl<'a> SweepPlan<'a> {
         let chosen = self.options.threads;
         chosen.map_or_else(count_available_threads, usize::from)
     }
+
+    fn has_range_of_seeds(&self) -> bool {
+        self.shard.map_or(self.seeds, |(_, all)| all).count < MAX_SEEDS
+    }
 }
 
 pub(super) struct SweepScenario {

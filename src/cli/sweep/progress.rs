@@ -682,10 +682,12 @@ impl<'a> ScenarioSweep<'a> {
             saved.notes.push(note);
         }
 
-        let is_stopped = matches!(
-            self.stop_reason,
-            Some(StopReason::Interrupted | StopReason::Failed)
-        );
+        let is_stopped = match self.stop_reason {
+            Some(StopReason::Interrupted | StopReason::OutputClosed | StopReason::Failed) => true,
+            Some(_) => false,
+            // Only `--for` can have left seeds. Without a range, it is the planned end.
+            None => self.plan.resumes && self.plan.has_range_of_seeds(),
+        };
         let may_resume = is_stopped && self.seeds.runs < self.plan.seeds.count;
         if let Some(journal) = self.journal.take() {
             saved.notes.extend(journal.close(may_resume));
