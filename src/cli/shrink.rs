@@ -13,7 +13,9 @@ use serde_json::{Value, json};
 
 use super::execution::{format_short_trace_line, report_nondeterminism};
 use super::finding::{self, Finding};
-use super::output::{find_program_name, quote_file_name};
+use super::output::{
+    find_program_name, format_choice_of_kind, format_command_line_option, quote_file_name,
+};
 use super::run_options::parse_simulated_time;
 use super::scenario_file::{self, ReferencedFiles};
 use super::warnings::{add_new_mistakes, report_mistakes};
@@ -23,7 +25,7 @@ use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
 use crate::guest::Inspection;
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
-use crate::run::{Outcome, TraceLine, Watcher};
+use crate::run::{Cause, Outcome, TraceLine, Watcher};
 use crate::scenario::toml_strings::replace_strings;
 use crate::scenario::{Diagnostics, ProtocolSpec, Reader, Scenario, Source};
 use crate::shrink::{self, Environment, MAX_WORK, Progress, RunSize, ShrunkScenario};
@@ -138,6 +140,8 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     add_warnings_to_report(&mut report, &scenario, [&outcome, &run]);
     save_report(batch, &report)?;
     results_folder::save_timeline(&folder, None)?;
+
+    let other_failure = describe_other_failure(&scenario, &outcome).filter(|_| !session.quiet);
     drop(outcome);
 
     let timeline = record_in_time(&small, &run, args.time, watch, session);
@@ -170,6 +174,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         let answer = session.format_answer(&shrunk.summarize());
         answer + &session.wrap(&shrunk.format_report(&explanation, seconds))
     };
+    details.extend(other_failure);
     if let Some(limit) = timeline.describe_reached_limit() {
         details += &format!("note: {limit}\n");
     }
@@ -228,7 +233,9 @@ fn record_in_time(
         events.get() <= MIN_EVENTS || watch.elapsed_seconds() < deadline
     };
 
-    Timeline::record_again(session.runner, scenario, run, &may_continue)
+    let mut timeline = Timeline::record_again(session.runner, scenario, run, &may_continue);
+    timeline.find_decisive_damage(session.runner, scenario, run, &may_continue);
+    timeline
 }
 
 fn write_timeline(
@@ -593,6 +600,7 @@ fn reproduce_failure(
     }
 
     if outcome.violation().is_some() {
+        check_choice_of_kind(scenario, &outcome)?;
         return Ok(Some(outcome));
     }
 
@@ -651,6 +659,38 @@ fn reproduce_failure(
     }
 
     Ok(None)
+}
+
+/// Fails if `outcome` lacks the violation that the user has chosen.
+fn check_choice_of_kind(scenario: &Scenario, outcome: &Outcome) -> Result<()> {
+    match &scenario.private().check.report_first {
+        Some(kind)
+            if !outcome
+                .list_violations()
+                .any(|cause| cause.is_of_kind(kind)) =>
+        {
+            let quote = |cause: &Cause| format!("`{}`", cause.name_failure_kind());
+            let found = Vec::from_iter(outcome.list_violations().map(quote)).join(", ");
+
+            let seed = outcome.forked_seed();
+            Err(
+                format!("`check.report_first` names `{kind}`, but seed {seed} has only {found}")
+                    .into(),
+            )
+        }
+        _ => Ok(()),
+    }
+}
+
+/// A run of real servers goes on after most violations, so they can have different causes.
+fn describe_other_failure(scenario: &Scenario, outcome: &Outcome) -> Option<String> {
+    scenario.servers()?;
+
+    let kind = outcome.list_violations().nth(1)?.name_failure_kind();
+    let option = format_command_line_option("--set", &format_choice_of_kind(&kind));
+    Some(format!(
+        "note: the seed has a further violation; to shrink that one, add{option}\n"
+    ))
 }
 
 /// Ends a run at the first event that differs from a recorded run.

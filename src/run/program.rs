@@ -488,7 +488,7 @@ impl ProgramReport {
                 ),
             )),
             None => {
-                CheckReport::unknown(format!("{refusals}. If it starts slowly, raise `duration`"))
+                CheckReport::unknown(format!("{refusals}; if it starts slowly, raise `duration`"))
             }
         })
     }

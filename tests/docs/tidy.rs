@@ -293,6 +293,41 @@ fn files_start_with_module_docs() {
     }
 }
 
+/// The reason for a verdict is a clause of the headline, whose second sentence has the notes.
+#[test]
+fn reason_for_a_verdict_is_one_sentence() {
+    let has_two_sentences = |literal: &str| {
+        let first_line = literal.split("\\n").next().unwrap_or_default();
+        let mut later_parts = first_line.split(". ").skip(1);
+
+        literal.starts_with(|first: char| first.is_lowercase() || first == '{')
+            && later_parts.any(|part| part.starts_with(char::is_uppercase))
+    };
+
+    for folder in [
+        "engine",
+        "guest",
+        "monitor",
+        "protocols/program",
+        "protocols/servers",
+        "run",
+        "sweep",
+        "workload",
+    ] {
+        for (path, text) in sources(&format!("src/{folder}")) {
+            let lines = code(&text).map(|(_, line)| match line.trim().strip_suffix('\\') {
+                Some(start) => start.to_owned(),
+                None => format!("{}\n", line.trim()),
+            });
+
+            for line in String::from_iter(lines).lines() {
+                let literal = line.split_once('"').map_or("", |(_, rest)| rest);
+                assert!(!has_two_sentences(literal), "{}: {line}", path.display());
+            }
+        }
+    }
+}
+
 /// A misspelt reason would take a test out of the gate.
 #[test]
 fn ignored_test_is_of_the_slow_tier_or_says_why_not() {
