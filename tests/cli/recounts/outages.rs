@@ -356,7 +356,9 @@ impl<'a> OutageRecount<'a> {
         for waits in waits.chunk_by(|a, b| b.0 - a.1 <= SECOND || !has_change(a.1, b.0)) {
             let total: Nanos = waits.iter().map(|(start, end)| end - start).sum();
             let is_long = |from: Nanos, to: Nanos| {
-                to - from > SECOND && to - from > total && has_answer(&self.accesses, from, to)
+                let may_work =
+                    !self.settings.repeats_requests || has_answer(&self.accesses, from, to);
+                to - from > SECOND && to - from > total && may_work
             };
 
             outages.extend(waits.chunk_by(|a, b| waits.len() >= 5 || !is_long(a.1, b.0)));
