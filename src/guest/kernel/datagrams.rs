@@ -37,6 +37,8 @@ struct DatagramSocket {
     options: Options,
     /// The port is 0 until the socket is bound.
     bound: SocketAddress,
+    /// A socket that was bound later has a higher number.
+    binding: u64,
     peer: Option<SocketAddress>,
     /// Each datagram with its sender.
     queue: VecDeque<(SocketAddress, Rc<[u8]>)>,
@@ -64,6 +66,7 @@ impl DatagramSockets {
             protocol,
             options: Options::new(protocol, is_ipv6),
             bound: SocketAddress::default(),
+            binding: 0,
             peer: None,
             queue: VecDeque::new(),
             charged_bytes: 0,
@@ -212,7 +215,8 @@ impl DatagramSockets {
         None
     }
 
-    /// A connected socket precedes the others, which can share a port with `SO_REUSEPORT`.
+    /// A connected socket precedes the others. `SO_REUSEPORT` spreads the senders over the sockets of a
+    /// port, and with only `SO_REUSEADDR` the one that was bound last gets all.
     fn find_receiver(&self, segment: &Segment) -> Option<SocketId> {
         let list = |peer| {
             let sockets = self.by_id.iter().filter(|(_, one)| {
@@ -223,7 +227,12 @@ impl DatagramSockets {
 
         let sockets = [Some(segment.from), None].map(list);
         let sockets = sockets.iter().find(|sockets| !sockets.is_empty())?;
-        Some(sockets[usize::from(segment.from.port) % sockets.len()])
+        let last = *sockets.iter().max_by_key(|id| self.by_id[id].binding)?;
+
+        match self.by_id[&last].options.is_on(REUSE_PORT) {
+            true => Some(sockets[usize::from(segment.from.port) % sockets.len()]),
+            false => Some(last),
+        }
     }
 
     fn send(&mut self, id: SocketId, to: Option<SocketAddress>, bytes: &[u8]) -> Result<(), Errno> {
@@ -319,7 +328,10 @@ impl DatagramSockets {
             return Err(Errno::ADDRINUSE);
         }
 
-        self.get(id).bound = address;
+        let latest = list_others().map(|other| other.binding).max();
+        let socket = self.get(id);
+        socket.bound = address;
+        socket.binding = latest.unwrap_or(0) + 1;
         Ok(())
     }
 

@@ -600,6 +600,17 @@ impl Sockets {
         };
         let local = SocketAddress { host, port };
 
+        let is_same = |one: &Connection| {
+            [one.local, one.remote] == [local, remote] && one.phase != Phase::Closed
+        };
+        if self
+            .by_id
+            .values()
+            .any(|other| other.connection().is_some_and(is_same))
+        {
+            return Err(Errno::ADDRNOTAVAIL);
+        }
+
         let ids = [self.take_connection_id(), 0];
         let connection = Connection::new(Phase::Connecting, [local, remote], ids, now);
 

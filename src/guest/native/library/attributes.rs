@@ -5,7 +5,7 @@ use crate::kernel::{self, Errno, Result};
 use crate::layouts::{FileStatus, Time};
 use crate::link::request_file;
 use crate::model::clock::{ClockKind, MICROSECOND, SECOND};
-use crate::paths::Place;
+use crate::paths::{self, Place};
 use crate::pointer::Pointer;
 use crate::wire::{FileRequest, SAME_TIME, USER};
 use crate::{host, time};
@@ -81,7 +81,13 @@ pub(crate) fn read_extended(place: &Place, flags: usize) -> Result {
 
 fn find_writable(place: &Place, flags: usize) -> Result<FileStatus> {
     let status = place.find_status(flags)?;
-    check_writable(&status, false, place)?;
+
+    // A socket, a pipe of `pipe` and an event descriptor are on no disk.
+    let has_no_path =
+        || paths::read_real_name(place.folder).is_ok_and(|name| !name.starts_with(b"/"));
+    if place.given.is_some() || !has_no_path() {
+        check_writable(&status, false, place)?;
+    }
     Ok(status)
 }
 

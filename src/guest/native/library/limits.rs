@@ -8,8 +8,9 @@ use crate::host::count_processors;
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::Time;
 use crate::model::clock::{MILLISECOND, split_time};
+use crate::model::scheduler::ThreadId;
 use crate::pointer::Pointer;
-use crate::state::with;
+use crate::state::{Process, with};
 
 const FILE_SIZE: usize = 1;
 const DATA: usize = 2;
@@ -120,11 +121,13 @@ pub(crate) fn sched_getaffinity(thread: i32, size: u32, mask: Pointer<'_, u64>) 
         return Err(Errno::INVAL);
     }
 
-    mask.write(with(|process| process.heritage.affinity))?;
+    mask.write(with(|process| {
+        process.find_affinity(find_target(process, thread))
+    }))?;
     Ok(size_of::<u64>())
 }
 
-/// Only the mask of the first thread is kept, because other threads would inherit it on Linux.
+/// The call has no effect on another process.
 pub(crate) fn sched_setaffinity(thread: i32, size: u32, mask: Pointer<'_, u64>) -> Result {
     check_thread(thread).map_err(|_| Errno::SRCH)?;
     if (size as usize) < size_of::<u64>() {
@@ -137,15 +140,22 @@ pub(crate) fn sched_setaffinity(thread: i32, size: u32, mask: Pointer<'_, u64>) 
     }
 
     with(|process| {
-        let target = match thread {
-            0 => process.scheduler.running(),
-            _ => thread.cast_unsigned(),
-        };
-        if target == process.id {
-            process.heritage.affinity = mask;
+        let target = find_target(process, thread);
+
+        match process.threads.by_id.get_mut(&target) {
+            _ if target == process.id => process.heritage.affinity = mask,
+            Some(thread) => thread.affinity = Some(mask),
+            None => {}
         }
     });
     Ok(0)
+}
+
+fn find_target(process: &Process, thread: i32) -> ThreadId {
+    match thread {
+        0 => process.scheduler.running(),
+        _ => thread.cast_unsigned(),
+    }
 }
 
 pub(crate) fn sched_getparam(thread: i32, priority: Pointer<'_, i32>) -> Result {

@@ -156,6 +156,7 @@ fn become_child(slot: Slot, stack: Option<Kept<StackTop>>) -> Result<()> {
 
     state::replace(|mut parent| {
         let thread = parent.running_thread().copy_for_child();
+        parent.heritage.affinity = parent.find_affinity(parent.scheduler.running());
 
         Process {
             descriptors: parent.descriptors,

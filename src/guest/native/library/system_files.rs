@@ -41,8 +41,12 @@ pub(crate) enum SystemFile {
     },
     /// `/proc/self/exe` of a static executable, with its real path.
     Carried(Vec<u8>),
-    /// In `path`, `/proc/self` stands for `process`.
-    Simulated { path: Vec<u8>, process: ThreadId },
+    /// In `path`, `/proc/self` stands for the `thread` of `process`.
+    Simulated {
+        path: Vec<u8>,
+        process: ThreadId,
+        thread: ThreadId,
+    },
 }
 
 /// The file behind [`LAST_SYSTEM_FILE`]. Redis reads `/proc/self/stat` ten times a second, and a new file
@@ -59,7 +63,11 @@ impl SystemFile {
     pub(crate) fn find(path: Vec<u8>) -> Self {
         let (own, thread) = with(|process| (process.id, process.scheduler.running()));
         let Some((name, rest)) = remove_folder(&path, b"/proc").and_then(split_first_name) else {
-            return SystemFile::Simulated { path, process: own };
+            return SystemFile::Simulated {
+                path,
+                process: own,
+                thread: own,
+            };
         };
 
         let other = parse_number(name).filter(|id| *id != own);
@@ -71,7 +79,19 @@ impl SystemFile {
             (b"self" | b"thread-self", ..) => own,
             (.., Some(other)) => other.id,
             _ if parse_number(name) == Some(own) => own,
-            _ => return SystemFile::Simulated { path, process: own },
+            _ => {
+                return SystemFile::Simulated {
+                    path,
+                    process: own,
+                    thread: own,
+                };
+            }
+        };
+
+        let thread = match remove_folder(rest, b"/task").and_then(split_first_name) {
+            Some((number, _)) => parse_number(number).unwrap_or(process),
+            None if name == b"thread-self" => thread,
+            None => process,
         };
 
         let rest = remove_thread(rest);
@@ -90,6 +110,7 @@ impl SystemFile {
             _ => SystemFile::Simulated {
                 path: [OWN_FOLDER, rest].concat(),
                 process,
+                thread,
             },
         }
     }
@@ -126,7 +147,9 @@ impl SystemFile {
     pub(crate) fn find_name(&self) -> Option<Vec<u8>> {
         let (id, rest) = match self {
             SystemFile::Real { rest, other } => (other.as_ref()?.id, &rest[..]),
-            SystemFile::Simulated { path, process } => (*process, remove_folder(path, OWN_FOLDER)?),
+            SystemFile::Simulated { path, process, .. } => {
+                (*process, remove_folder(path, OWN_FOLDER)?)
+            }
             SystemFile::OwnLink(_) | SystemFile::Carried(_) => return None,
         };
         Some([format!("/proc/{id}").as_bytes(), rest].concat())
@@ -142,13 +165,20 @@ impl SystemFile {
 
     /// Returns `None` unless the library makes the content. A write changes only the new file.
     pub(crate) fn open(&self, flags: usize) -> Option<Result<i32>> {
-        let SystemFile::Simulated { path, process: id } = self else {
+        let SystemFile::Simulated {
+            path,
+            process: id,
+            thread,
+        } = self
+        else {
             return None;
         };
 
         let text = match find_content(path) {
             Some(Content::Fixed(text)) => text.as_bytes().to_vec(),
-            Some(Content::Computed(compute)) => with(|own| own.tell_facts(*id, *compute)).into(),
+            Some(Content::Computed(compute)) => {
+                with(|own| own.tell_facts([*id, *thread], *compute)).into()
+            }
             Some(&Content::Sockets { protocol, is_ipv6 }) => {
                 list_sockets(protocol, is_ipv6).ok()?
             }
@@ -220,11 +250,18 @@ impl Process {
         relative.or_else(|| self.list_processes().into_iter().find(|one| one.id == id))
     }
 
-    fn tell_facts(&mut self, id: ThreadId, compute: fn(&Facts<'_>) -> String) -> String {
+    fn tell_facts(
+        &mut self,
+        [id, thread]: [ThreadId; 2],
+        compute: fn(&Facts<'_>) -> String,
+    ) -> String {
         let read_text = |bytes: &[u8]| String::from(terminate(bytes).to_string_lossy());
         let process = self.find_process(id).unwrap_or_default();
         let name = match self.id == id {
-            true => Some(kernel::get_name().to_vec()),
+            true => {
+                let own = self.threads.by_id.get(&thread).and_then(|one| one.name);
+                Some(own.unwrap_or_else(kernel::get_name).to_vec())
+            }
             false => read_real_file(&terminate(
                 format!("/proc/{}/comm", process.real_id).as_bytes(),
             )),
@@ -245,6 +282,7 @@ impl Process {
             ]
         });
 
+        let affinity = self.find_affinity(thread);
         let node = &mut *self.node;
         let random = [node.entropy.next(), node.entropy.next()];
 
@@ -258,7 +296,7 @@ impl Process {
             name: &read_text(name.unwrap_or_default().trim_ascii_end()),
             threads,
             signals,
-            affinity: self.heritage.affinity,
+            affinity,
             limits: &self.heritage.limits,
         })
     }

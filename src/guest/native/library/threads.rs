@@ -34,6 +34,8 @@ pub(crate) struct Thread {
     pub(crate) busy_time: u64,
     /// `None` if the thread has the name of its process.
     pub(crate) name: Option<[u8; 16]>,
+    /// `None` for the first thread, whose mask is in the heritage of its process.
+    pub(crate) affinity: Option<u64>,
 
     /// Bit 0 is signal 1.
     pub(crate) blocked_signals: u64,
@@ -60,6 +62,7 @@ impl Thread {
             spin: SpinDetector::default(),
             busy_time: 0,
             name: None,
+            affinity: None,
             blocked_signals: 0,
             mask_after_call: None,
             pending_signals: PendingSignals::default(),
@@ -91,6 +94,16 @@ impl Process {
     pub(crate) fn running_thread(&mut self) -> &mut Thread {
         let thread = self.threads.by_id.get_mut(&self.scheduler.running());
         thread.expect("the running thread exists")
+    }
+
+    /// Returns the mask of the process for a thread of another one.
+    pub(crate) fn find_affinity(&self, id: ThreadId) -> u64 {
+        let own = self
+            .threads
+            .by_id
+            .get(&id)
+            .and_then(|thread| thread.affinity);
+        own.unwrap_or(self.heritage.affinity)
     }
 
     /// The running thread has read or written a message.
@@ -293,8 +306,10 @@ pub(crate) fn create_thread(request: &CloneRequest, context: &Context) -> Result
     stack.prepare_thread(context, request);
 
     let id = with(|process| {
+        let affinity = process.find_affinity(process.scheduler.running());
         let parent = process.running_thread();
         let thread = Thread {
+            affinity: Some(affinity),
             end_marker: request.find_end_marker(),
             name: parent.name,
             blocked_signals: parent.blocked_signals,

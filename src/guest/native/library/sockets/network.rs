@@ -97,7 +97,11 @@ impl NetworkSocket {
     }
 
     pub(super) fn bind(self, address: &[u8]) -> Result {
-        let address = self.decode_address(address)?;
+        // A socket of IPv6 can only send to an address in the form of IPv4.
+        let address = match self.is_ipv6 {
+            true => addresses::decode_ipv6(address)?,
+            false => self.decode_address(address)?,
+        };
         self.execute(SocketRequest::Bind { address })
     }
 
