@@ -38,7 +38,6 @@ pub(super) enum CaveatKind {
     TooManyDamagedDisks,
     ShortReadBack,
     Detour,
-    MappedFile,
     RestartedProcess,
     FailedShutdown,
     ClientWarning,

@@ -322,11 +322,8 @@ impl ProgramReport {
             return warnings;
         };
 
-        for (kind, text) in [
-            (CaveatKind::MappedFile, &servers.mapped_file),
-            (CaveatKind::FailedShutdown, &servers.failed_shutdown),
-        ] {
-            warnings.extend(text.clone().map(|text| (kind, text)));
+        if let Some(text) = &servers.failed_shutdown {
+            warnings.push((CaveatKind::FailedShutdown, text.clone()));
         }
 
         let banner = servers.banner.as_ref().filter(|_| !servers.was_ready());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// A block has the size of a page.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Blocks {
     /// The end of each range by its start. No two ranges touch.
     ranges: BTreeMap<u64, u64>,
@@ -14,6 +14,11 @@ pub(super) struct Blocks {
 impl Blocks {
     pub(super) fn count(&self) -> u64 {
         self.count
+    }
+
+    pub(super) fn contains(&self, block: u64) -> bool {
+        let before = self.ranges.range(..=block).next_back();
+        before.is_some_and(|(_, end)| block < *end)
     }
 
     /// Returns the end of the longest part of `wanted` that needs at most `free` new blocks.

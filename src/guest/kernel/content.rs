@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 pub(super) const PAGE_BYTES: u64 = 4_096;
+pub(super) static ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
 
 #[derive(Clone, Default)]
 pub(super) struct Content {
@@ -35,12 +36,13 @@ impl Content {
         }
     }
 
-    /// True if the write would change the size or fill a hole. Only the journal records that.
-    pub(super) fn needs_journal(&self, offset: u64, size: usize) -> bool {
-        let end = offset + size as u64;
-        let mut starts = (offset - offset % PAGE_BYTES..end).step_by(PAGE_BYTES as usize);
+    pub(super) fn has_page(&self, number: u64) -> bool {
+        self.pages.contains_key(&(number * PAGE_BYTES))
+    }
 
-        end > self.size || starts.any(|start| !self.pages.contains_key(&start))
+    /// Returns the page that starts at `offset`, or `None` for a hole.
+    pub(super) fn find_page(&self, offset: u64) -> Option<&[u8]> {
+        self.pages.get(&offset).map(|page| &page[..])
     }
 
     /// Lists the bytes outside holes, with their offsets.

@@ -1,21 +1,20 @@
-//! Decides which unsynced changes survive the crash of a host.
+//! Draws the last commit of the journal before a crash, and describes what is lost.
 //!
-//! A prefix of the journal survives. Each page of a file keeps a prefix of its writes. A file grows
-//! only over data that has survived, so an append never leaves garbage. ext4 records a new size and
-//! a filled hole in its journal, so neither overtakes a lost step.
-//!
-//! With the probability `disk.torn`, a crash can also leave a file in one of the rare states that
-//! Ferrite has found on ext4, such as a torn page (Bornholt et al., "Specifying and Checking File
-//! System Crash-Consistency Models", ASPLOS 2016, 3.5).
+//! `survival` decides about the content of each file.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::content::{PAGE_BYTES, split_at_units};
-use super::file_system::{Change, Edit, File, FileSystem};
+use super::content::PAGE_BYTES;
+use super::edits::{Change, Edit, Edits};
+use super::file_system::{File, FileSystem, MAX_AGE_OF_JOURNAL};
+use super::survival::{Cut, Fate, Writeback, draw_survivors};
 use crate::base::{Draw, SimTime, pluralize};
 
 const SECTOR_BYTES: u64 = 512;
+/// In one of so many crashes, the last commit has come at any time. In the others, it has followed the
+/// pages that Linux has written by itself.
+const ODDS_OF_UNRELATED_COMMIT: u64 = 4;
 
 /// The time of a write, and the offsets of its start and its end.
 type LostWrite = (SimTime, u64, u64);
@@ -41,30 +40,34 @@ impl FileSystem {
     pub(super) fn crash(&mut self, draws: &mut impl Draw) -> Vec<Loss> {
         self.write_back();
 
-        let kept = draw_prefix(self.journal.len(), draws);
-        for step in self.journal.iter_mut().take(kept) {
-            // A rename starts to write its file, but does not wait for it.
-            if step.what.description.is_some()
-                && step.what.flushes.is_some()
-                && draws.chance(self.rules.torn)
-            {
-                step.what.flushes = None;
+        let kept_steps = draw_prefix(self.journal.len(), draws);
+        let mut plans = BTreeMap::new();
+        for (id, file) in &self.files {
+            if file.unsynced.is_empty() {
+                continue;
             }
-        }
-        if let Some(last) = kept.checked_sub(1) {
-            self.commit(self.journal[last].number);
+
+            let unit = match draws.chance(self.rules.torn) {
+                true => SECTOR_BYTES,
+                false => PAGE_BYTES,
+            };
+            plans.insert(*id, (unit, Writeback::draw(&file.unsynced, draws)));
         }
 
-        let first_lost = self.journal.front().filter(|_| self.is_ext4());
-        let first_lost = first_lost.map_or(u64::MAX, |step| step.number);
+        let has_new_blocks = plans
+            .values()
+            .any(|(_, writeback)| writeback.needs_commit());
+        let last = self.draw_commit(kept_steps, has_new_blocks, draws);
+        if last > self.committed {
+            self.commit(last);
+            self.flush_cache(last);
+        }
 
         let start = self.start_of_run;
         let is_ext4 = self.is_ext4();
         let mut losses = Vec::new();
         for Change { at, what: step, .. } in self.journal.drain(..) {
-            let Some(what) = step.description else {
-                continue;
-            };
+            let what = step.description;
 
             // On ext4, the sync of a new file also commits its name.
             let remedy = match step.names[..] {
@@ -87,11 +90,24 @@ impl FileSystem {
 
         let named = BTreeSet::from_iter(self.stored_names.values().copied());
         for (id, file) in &mut self.files {
-            let is_torn = !file.unsynced.is_empty() && draws.chance(self.rules.torn);
-            let unit = if is_torn { SECTOR_BYTES } else { PAGE_BYTES };
+            if !named.contains(id) {
+                file.unsynced = Edits::default();
+                continue;
+            }
 
-            let loss = file.crash(unit, first_lost, start, draws);
-            losses.extend(loss.filter(|_| named.contains(id)));
+            let (unit, writeback) = plans.remove(id).unwrap_or((PAGE_BYTES, Writeback::Nothing));
+            let cut = Cut {
+                committed: match is_ext4 {
+                    true => self.committed,
+                    false => file.draw_own_commit(draws),
+                },
+                flushed: self.flushed,
+                settled: SimTime::ZERO + self.now.since(SimTime::ZERO + MAX_AGE_OF_JOURNAL),
+                unit,
+                writeback,
+                orders_truncations: is_ext4,
+            };
+            losses.extend(file.crash(cut, start, draws));
         }
 
         // A log of transactions usually loses more changes than the files beside it.
@@ -100,96 +116,52 @@ impl FileSystem {
         self.mount();
         losses
     }
+
+    /// Returns the number of the last change in a journal that has `kept_steps` more changes of names.
+    fn draw_commit(&self, kept_steps: usize, has_new_blocks: bool, draws: &mut impl Draw) -> u64 {
+        let last_kept = kept_steps.checked_sub(1).map(|last| &self.journal[last]);
+        let earliest = last_kept.map_or(self.committed, |step| step.number);
+        let first_lost = self.journal.get(kept_steps);
+        let latest = first_lost.map_or(self.last_change, |step| step.number - 1);
+
+        if earliest == latest || draws.below(ODDS_OF_UNRELATED_COMMIT) == 0 {
+            return earliest + draws.below(latest - earliest + 1);
+        }
+        if has_new_blocks { latest } else { earliest }
+    }
 }
 
 impl File {
-    /// The disk writes `unit` bytes atomically. `first_lost` is the number of a step of the journal.
-    fn crash(
-        &mut self,
-        unit: u64,
-        first_lost: u64,
-        start_of_run: SimTime,
-        draws: &mut impl Draw,
-    ) -> Option<Loss> {
+    /// Under the strict rules, the size and the blocks of each file become durable on their own.
+    fn draw_own_commit(&self, draws: &mut impl Draw) -> u64 {
+        let edits = &self.unsynced.0;
+        let last = draw_prefix(edits.len(), draws).checked_sub(1);
+        last.map_or(0, |last| edits[last].number)
+            .max(self.committed)
+    }
+
+    fn crash(&mut self, cut: Cut, start_of_run: SimTime, draws: &mut impl Draw) -> Option<Loss> {
+        if self.unsynced.is_empty() && self.failed.is_empty() {
+            return None;
+        }
+
         let edits = std::mem::take(&mut self.unsynced);
+        let fates = draw_survivors(&mut self.stored, &edits, cut, draws);
+        let size = self.stored.size;
 
-        // The writes behind a lost change of size went to other blocks.
-        let writes = edits.iter().map_while(|edit| match &edit.what {
-            Edit::Write { offset, bytes } => Some((*offset, bytes)),
-            Edit::Resize(_) => None,
-        });
-        let mut pieces = Vec::new();
-        let mut is_complete = Vec::new();
-        for (write, (offset, bytes)) in writes.enumerate() {
-            let (possible, lost): (Vec<_>, Vec<_>) =
-                split_at_units(offset, bytes, unit).partition(|(offset, piece)| {
-                    edits[write].number < first_lost
-                        || !self.stored.needs_journal(*offset, piece.len())
-                });
-
-            pieces.extend(possible.into_iter().map(|piece| (write, piece)));
-            is_complete.push(lost.is_empty());
-        }
-
-        // The size on the disk is that after some piece. All pieces that have added to it survive.
-        let mut size = self.stored.size;
-        let mut min_kept = BTreeMap::new();
-        let mut counts: BTreeMap<u64, usize> = BTreeMap::new();
-        let last_size = draw_prefix(pieces.len(), draws);
-
-        for (index, (_, (offset, bytes))) in pieces.iter().enumerate() {
-            let count = counts.entry(offset / unit).or_default();
-            *count += 1;
-
-            let end = offset + bytes.len() as u64;
-            if index < last_size && end > self.stored.size {
-                size = size.max(end);
-                min_kept.insert(offset / unit, *count);
-            }
-        }
-
-        // An append to the last page needs no new block, so the journal can take its size before its data.
-        let page_end = self.stored.size.next_multiple_of(PAGE_BYTES);
-        let ends = pieces
-            .iter()
-            .map(|(_, (offset, bytes))| offset + bytes.len() as u64);
-        let early_size = ends.filter(|end| *end <= page_end).max().unwrap_or(0);
-        if unit == SECTOR_BYTES && early_size > size && draws.below(2) == 0 {
-            size = early_size;
-        }
-
-        let is_untouched = last_size == 0 && draws.below(2) == 0;
-        for (page, count) in &mut counts {
-            let drawn = if is_untouched {
-                0
-            } else {
-                draws.below(*count as u64 + 1) as usize
-            };
-            *count = drawn.max(min_kept.get(page).copied().unwrap_or(0));
-        }
-
-        let mut has_part = vec![false; is_complete.len()];
-        for (write, (offset, bytes)) in pieces {
-            let left = counts.entry(offset / unit).or_default();
-            if *left > 0 {
-                self.stored.write(offset, bytes);
-            }
-
-            is_complete[write] &= *left > 0 && offset + bytes.len() as u64 <= size;
-            has_part[write] |= *left > 0 && offset < size;
-            *left = left.saturating_sub(1);
-        }
-        self.stored.resize(size);
-
-        let lost = list_lost_writes(&edits, &is_complete);
+        let lost = list_lost_writes(&edits, &fates);
         let cause = self.describe_missing_sync(&lost, start_of_run);
         let times = lost.iter().map(|(at, ..)| *at);
         let of_run = times.filter(|at| *at >= start_of_run);
 
-        let all = (edits.len() + std::mem::take(&mut self.failed).len()) as u64;
-        let count = |writes: &[bool]| writes.iter().filter(|one| **one).count() as u64;
-        let changes = all - count(&is_complete);
-        let torn = count(&has_part) - count(&is_complete);
+        let failed = std::mem::take(&mut self.failed).len() as u64;
+        let is_call =
+            |edit: &&Change<Edit>| matches!(edit.what, Edit::Write { .. } | Edit::Resize(_));
+        let all = failed + edits.0.iter().filter(is_call).count() as u64;
+
+        let damaged = fates.iter().filter(|fate| fate.has_lost_part);
+        let changes = failed + damaged.clone().count() as u64;
+        let torn = damaged.filter(|fate| fate.has_kept_part).count() as u64;
 
         let old_size = std::mem::replace(&mut self.size, size);
         if size < old_size {
@@ -219,8 +191,16 @@ impl File {
             return format!(": the sync of the bytes from {offset} on had failed");
         }
 
-        let last_sync = match self.synced_at {
-            Some(at) => format!("; its last sync ended {}", describe_time(at, start_of_run)),
+        let first_write = lost.first().map(|(at, ..)| *at);
+        let last_sync = match &self.last_sync {
+            Some(sync) if first_write.is_some_and(|at| at <= sync.end) => format!(
+                "; its last sync had begun earlier, {}",
+                describe_time(sync.start, start_of_run)
+            ),
+            Some(sync) => format!(
+                "; its last sync ended {}",
+                describe_time(sync.end, start_of_run)
+            ),
             None => "; it never had one".to_owned(),
         };
         let from = lost.iter().map(|(_, from, _)| from).min();
@@ -237,13 +217,12 @@ impl File {
     }
 }
 
-/// `is_kept` is about the first `edits`.
-fn list_lost_writes(edits: &VecDeque<Change<Edit>>, is_kept: &[bool]) -> Vec<LostWrite> {
+fn list_lost_writes(edits: &Edits, fates: &[Fate]) -> Vec<LostWrite> {
     let mut lost = Vec::new();
 
-    for (index, edit) in edits.iter().enumerate() {
+    for (edit, fate) in edits.0.iter().zip(fates) {
         if let Edit::Write { offset, bytes } = &edit.what
-            && is_kept.get(index) != Some(&true)
+            && fate.has_lost_part
         {
             lost.push((edit.at, *offset, offset + bytes.len() as u64));
         }
@@ -258,7 +237,7 @@ fn describe_time(at: SimTime, start_of_run: SimTime) -> String {
     format!("at {}", at.since(start_of_run))
 }
 
-/// A real kernel has usually written nothing yet. All other prefixes are equally likely.
+/// A real kernel has usually committed nothing more. All other prefixes are equally likely.
 fn draw_prefix(count: usize, draws: &mut impl Draw) -> usize {
     if count == 0 || draws.below(2) == 0 {
         return 0;

@@ -3,19 +3,23 @@
 use std::collections::VecDeque;
 use std::fs;
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use super::content::PAGE_BYTES;
-use super::file_system::{DiskRules, FOLDER, File, FileId, FileSystem, REGULAR, SyncScope};
+use super::content::{PAGE_BYTES, find_pages};
+use super::edits::{ALL_PAGES, Piece};
+use super::file_system::{
+    DiskRules, FOLDER, File, FileId, FileSystem, MAX_AGE_OF_JOURNAL, REGULAR, SyncScope,
+};
 use super::folder::{DATA, OwnFolder, TEMPORARY};
 use super::mappings::Mappings;
-use super::real_files::{convert_name, identify, read_content, set_mode};
+use super::real_files::{convert_name, identify, set_mode};
 use super::syncs::{SyncOutcome, Syncs};
 use super::{Caller, ProgramIndex};
 use crate::base::SimTime;
 use crate::guest::scratch::remove_folder;
 use crate::guest::wire::{
-    ALL_FILES, Entry, Errno, FileRequest, Identity, MEMORY_DEVICE, OWN_DEVICE, Reply,
+    ALL_FILES, Entry, Errno, FileRequest, Identity, MEMORY_DEVICE, OWN_DEVICE, Reply, Span,
 };
 
 pub(super) const MODE_OF_FOLDER: u32 = FOLDER << 12 | 0o755;
@@ -28,6 +32,8 @@ pub(in crate::guest) struct Disk {
     pub(super) roots: Vec<FileId>,
     pub(in crate::guest) is_full: bool,
     pub(super) mappings: Mappings,
+    /// When all mapped files were last searched for changes.
+    searched_at: SimTime,
     pub(super) syncs: Syncs,
     /// The files of the last syncs that had data to write, the latest first.
     recently_synced: VecDeque<FileId>,
@@ -43,8 +49,6 @@ pub(crate) enum DiskEvent {
     NoSpace(String),
     Created,
     Renamed,
-    /// A program writes to the file through memory, which the model does not see.
-    Mapped(String),
 }
 
 impl Disk {
@@ -54,6 +58,7 @@ impl Disk {
             roots: Vec::new(),
             is_full: false,
             mappings: Mappings::default(),
+            searched_at: SimTime::ZERO,
             syncs: Syncs::default(),
             recently_synced: VecDeque::new(),
             events: Vec::new(),
@@ -78,6 +83,11 @@ impl Disk {
     }
 
     pub(in crate::guest) fn set_time(&mut self, now: SimTime) {
+        // Changes through memory must age too, or a crash could lose what Linux has long written.
+        if now.since(self.searched_at) >= MAX_AGE_OF_JOURNAL {
+            self.follow_all_mappings();
+            self.searched_at = now;
+        }
         self.files.now = now;
     }
 
@@ -91,6 +101,7 @@ impl Disk {
             file,
             offset,
             bytes,
+            ..
         } = &mut request
             && let Some(id) = self.find_with_blocks(*file, folder)
         {
@@ -112,14 +123,33 @@ impl Disk {
                 file,
                 offset,
                 bytes,
-            } => self.files.write(find_id(file), offset, bytes),
-            FileRequest::Resize { file, size } => self.files.resize(find_id(file), size),
-            FileRequest::Reserve { file, offset, size } => {
+                is_direct,
+            } => self.write(find_id(file), offset, bytes, is_direct),
+            FileRequest::Resize { file, size } => {
+                if let Some(mapped) = self.mappings.find(find_id(file)) {
+                    mapped.known.resize(size);
+                }
+                self.files.resize(find_id(file), size);
+            }
+            FileRequest::Reserve {
+                file,
+                offset,
+                size,
+                keeps_size,
+            } => {
                 if let Some(id) = self.find_with_blocks(file, folder) {
-                    self.reserve(id, offset, size)?;
+                    if self.find_room(id, offset, size)? < size {
+                        return Err(Errno::NOSPC);
+                    }
+                    self.files.reserve(id, offset, size, keeps_size);
                 }
             }
-            FileRequest::CloseEmptied { file } => self.files.close_emptied(find_id(file)),
+            FileRequest::WriteOut { file, span, waits } => {
+                let (id, pages) = (find_id(file), find_pages_of(span));
+                self.follow_mapping(id, &pages);
+                self.files.write_out(id, pages, waits);
+            }
+            FileRequest::CloseEmptied { file } => self.files.close(find_id(file)),
             FileRequest::ChangeInode { file, .. } => self.files.change_inode(find_id(file)),
             FileRequest::KeepMappings { files } => {
                 let files = files.into_iter().filter_map(|one| self.find(one, folder));
@@ -128,13 +158,17 @@ impl Disk {
             }
             FileRequest::BeginSync {
                 file,
+                span,
                 has_only_data,
             } => {
                 let scope = match self.find(file, folder) {
                     None if file == ALL_FILES => SyncScope::All,
                     None => return Ok(reply),
-                    Some(id) if has_only_data => SyncScope::Data(id),
-                    Some(id) => SyncScope::File(id),
+                    Some(id) => SyncScope::File {
+                        id,
+                        pages: find_pages_of(span),
+                        has_only_data,
+                    },
                 };
                 reply.values[0] = self.begin_sync(program, scope);
             }
@@ -149,10 +183,9 @@ impl Disk {
                 reply.values = [capacity + self.roots.len() as u64 * PAGE_BYTES, free];
             }
             FileRequest::Describe { file, .. } => {
-                // The model does not see which holes a mapping fills.
-                let id = self
-                    .find(file, folder)
-                    .filter(|id| !self.mappings.contains(*id));
+                // A search for the holes that a mapping has filled would make each `stat` slow.
+                let id = self.find(file, folder);
+                let id = id.filter(|id| self.mappings.find(*id).is_none());
                 reply.values[0] = id.map_or(0, |id| self.files.files[&id].count_holes());
             }
         }
@@ -185,7 +218,7 @@ impl Disk {
 
     pub(super) fn end_processes(&mut self, has_ended: impl Fn(Caller) -> bool) {
         self.mappings.end_processes(has_ended);
-        self.store_unmapped_files();
+        self.follow_released_mappings();
     }
 
     /// Ends the oldest sync, and returns the program that waits for it.
@@ -240,7 +273,7 @@ impl Disk {
 
         self.files.write(id, 0, bytes.to_vec());
         self.files.commit(u64::MAX);
-        self.files.sync(SyncScope::File(id), u64::MAX);
+        self.files.sync(SyncScope::whole_file(id));
         Ok(())
     }
 
@@ -297,17 +330,15 @@ impl Disk {
         folder: &OwnFolder,
     ) -> io::Result<()> {
         for id in &files {
-            if !self.mappings.contains(*id)
+            if self.mappings.find(*id).is_none()
                 && let Some(path) = self.locate(*id, folder)
             {
                 self.mappings.open(*id, &path)?;
-                let path = self.files.files[id].path.clone();
-                self.events.push(DiskEvent::Mapped(path));
             }
         }
 
         self.mappings.set(process, files);
-        self.store_unmapped_files();
+        self.follow_released_mappings();
         Ok(())
     }
 
@@ -322,14 +353,39 @@ impl Disk {
         paths.find(|(_, other)| *other == id).map(|(path, _)| path)
     }
 
-    /// Nothing says when the pages have changed, so all of them count as durable.
-    fn store_unmapped_files(&mut self) {
-        for (id, real_file) in self.mappings.take_released() {
-            if let Some(file) = self.files.files.get_mut(&id) {
-                file.stored = read_content(real_file).expect("an open file can be read");
-                file.unsynced.clear();
-                file.failed.clear();
-            }
+    fn write(&mut self, id: FileId, offset: u64, bytes: Vec<u8>, is_direct: bool) {
+        if let Some(mapped) = self.mappings.find(id) {
+            mapped.known.write(offset, &bytes);
+        }
+
+        match is_direct {
+            true => self.files.write_directly(id, offset, bytes),
+            false => self.files.write(id, offset, bytes),
+        }
+    }
+
+    fn follow_all_mappings(&mut self) {
+        for id in self.mappings.list_files() {
+            self.follow_mapping(id, &ALL_PAGES);
+        }
+    }
+
+    fn follow_mapping(&mut self, id: FileId, pages: &Range<u64>) {
+        if let Some(mapped) = self.mappings.find(id) {
+            let changes = mapped.take_changes(pages);
+            self.add_writes(id, changes);
+        }
+    }
+
+    fn follow_released_mappings(&mut self) {
+        for (id, mut mapped) in self.mappings.take_released() {
+            self.add_writes(id, mapped.take_changes(&ALL_PAGES));
+        }
+    }
+
+    fn add_writes(&mut self, id: FileId, changes: Vec<Piece>) {
+        for (offset, bytes) in changes {
+            self.files.write(id, offset, bytes);
         }
     }
 
@@ -353,15 +409,6 @@ impl Disk {
         if room == 0 { Err(error) } else { Ok(room) }
     }
 
-    fn reserve(&mut self, id: FileId, offset: u64, size: u64) -> Result<(), Errno> {
-        if self.find_room(id, offset, size)? < size {
-            return Err(Errno::NOSPC);
-        }
-
-        self.files.allocate(id, offset, size);
-        Ok(())
-    }
-
     fn report_no_space(&mut self, id: FileId) -> Errno {
         let file = self.files.files.get(&id);
         let path = file.map_or("a removed file", |file| &file.path);
@@ -371,24 +418,28 @@ impl Disk {
     }
 
     fn begin_sync(&mut self, program: ProgramIndex, scope: SyncScope) -> u64 {
-        let path = match scope {
-            SyncScope::File(id) | SyncScope::Data(id) => &self.files.files[&id].path,
-            SyncScope::All => "all files",
-        };
+        match &scope {
+            SyncScope::File { id, pages, .. } => {
+                self.follow_mapping(*id, pages);
 
-        self.events.push(DiskEvent::Sync(path.to_owned()));
+                let file = &self.files.files[id];
+                self.events.push(DiskEvent::Sync(file.path.clone()));
 
-        if let SyncScope::File(id) | SyncScope::Data(id) = scope
-            && !self.files.files[&id].unsynced.is_empty()
-        {
-            if !self.recently_synced.contains(&id) {
-                self.events.push(DiskEvent::RareSync);
+                if !file.unsynced.is_empty() {
+                    if !self.recently_synced.contains(id) {
+                        self.events.push(DiskEvent::RareSync);
+                    }
+                    self.recently_synced.push_front(*id);
+                    self.recently_synced.truncate(RECENT_SYNCS);
+                }
             }
-            self.recently_synced.push_front(id);
-            self.recently_synced.truncate(RECENT_SYNCS);
+            SyncScope::All => {
+                self.follow_all_mappings();
+                self.events.push(DiskEvent::Sync("all files".to_owned()));
+            }
         }
 
-        self.syncs.begin(program, scope, self.files.last_change)
+        self.syncs.begin(program, self.files.begin_sync(scope))
     }
 
     fn link(&mut self, entries: Vec<Entry>, is_new_file: bool, folder: &OwnFolder) {
@@ -439,4 +490,8 @@ impl Disk {
 
         paths.split_off(self.roots.len())
     }
+}
+
+fn find_pages_of([start, end]: Span) -> Range<u64> {
+    find_pages(start, end - start)
 }

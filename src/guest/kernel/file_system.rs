@@ -1,23 +1,28 @@
-//! Knows which changes of files are durable, as ext4 with `data=ordered` has it.
+//! Knows which changes of files are durable, as ext4 with its default options has it.
 //!
-//! Changes of names and sizes form one journal, which becomes durable in order. The data of each file
-//! waits in the page cache. `docs/reference/servers/model.md` states the rules.
+//! Changes of names, sizes and blocks form one journal, which becomes durable in order. The data of
+//! each file waits in the page cache, and then in the cache of the disk. This file records only what
+//! is certain; a `crash` draws the rest. `docs/reference/servers/model.md` states the rules, and
+//! `tests/file_systems/` records what real file systems leave.
 //!
-//! Sources: Pillai et al., "All File Systems Are Not Created Equal", OSDI 2014; Rebello et al., "Can
-//! Applications Recover from fsync Failures?", ATC 2020; `Documentation/admin-guide/ext4.rst` and
-//! `fs/ext4/fsync.c` of Linux.
+//! Sources: `fs/ext4/` of Linux; Rebello et al., "Can Applications Recover from fsync Failures?",
+//! ATC 2020.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 
 use super::blocks::Blocks;
-use super::content::{Content, PAGE_BYTES, find_pages, split_at_units};
+use super::content::{Content, PAGE_BYTES, find_pages};
+use super::edits::{ALL_PAGES, Change, Edit, Edits, Piece, Progress, take_range};
 use crate::base::keys::choices;
 use crate::base::{Probability, SimDuration, SimTime};
 
 /// The option `commit` of ext4.
-const MAX_AGE_OF_JOURNAL: SimDuration = SimDuration::from_secs(5);
-/// `dirty_expire_centisecs` plus `dirty_writeback_centisecs`.
-const MAX_AGE_OF_DATA: SimDuration = SimDuration::from_secs(35);
+pub(super) const MAX_AGE_OF_JOURNAL: SimDuration = SimDuration::from_secs(5);
+/// `dirty_expire_centisecs`, `dirty_writeback_centisecs`, and a commit for the new blocks.
+const MAX_AGE_OF_DATA: SimDuration = SimDuration::from_secs(30 + 5 + 5);
+/// The longest tick of Linux. Within one, a further write need not change the time of a file.
+pub(super) const TICK: SimDuration = SimDuration::from_ms(10);
 
 // The types of files, as in the upper bits of a mode.
 pub(super) const FOLDER: u32 = 4;
@@ -47,6 +52,7 @@ pub(in crate::guest) type FileId = u64;
 /// A folder, and a name in it.
 pub(super) type Name = (FileId, Vec<u8>);
 
+#[derive(Clone)]
 pub(super) struct FileSystem {
     pub(super) rules: DiskRules,
     pub(super) now: SimTime,
@@ -56,8 +62,16 @@ pub(super) struct FileSystem {
     /// The names that programs see, and those on the disk.
     pub(super) names: BTreeMap<Name, FileId>,
     pub(super) stored_names: BTreeMap<Name, FileId>,
+    /// The changes of names that are not yet durable.
     pub(super) journal: VecDeque<Change<Step>>,
+
+    /// The number of the last change, and of the last one that has certainly entered the journal.
     pub(super) last_change: u64,
+    last_journaled: u64,
+    /// The journal is durable up to the change with this number.
+    pub(super) committed: u64,
+    /// The number of the last change before a flush of the disk's cache.
+    pub(super) flushed: u64,
 
     /// The sum of the blocks of all files.
     used_blocks: u64,
@@ -73,7 +87,7 @@ pub(super) struct FileSystem {
 }
 
 /// Also a folder, a symbolic link, a pipe or a socket.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct File {
     /// The latest path, for people.
     pub(super) path: String,
@@ -90,44 +104,62 @@ pub(super) struct File {
     /// The numbers of the last changes of the inode that `fsync` and `fdatasync` wait for.
     last_change: u64,
     last_needed_change: u64,
+    /// Under the strict rules, its size and its blocks are durable up to this number.
+    pub(super) committed: u64,
+    modified_at: Option<SimTime>,
 
-    /// The end of the last sync of this very file, for people.
-    pub(super) synced_at: Option<SimTime>,
+    /// When the last sync of this whole file began and ended, for people.
+    pub(super) last_sync: Option<Range<SimTime>>,
 
     pub(super) stored: Content,
-    pub(super) unsynced: VecDeque<Change<Edit>>,
+    pub(super) unsynced: Edits,
     /// The pieces of the writes that a failed sync has left in clean pages.
-    pub(super) failed: Vec<(u64, Vec<u8>)>,
+    pub(super) failed: Vec<Piece>,
+    /// The dirty pages whose allocation is delayed, each with the number of its first write.
+    delayed: BTreeMap<u64, u64>,
+    /// `EXT4_STATE_DA_ALLOC_CLOSE`
+    was_emptied: bool,
 }
 
 /// What a sync makes durable.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum SyncScope {
-    /// `fsync`
-    File(FileId),
-    /// `fdatasync`
-    Data(FileId),
+    File {
+        id: FileId,
+        /// `msync` and a write with `O_SYNC` cover only their own pages.
+        pages: Range<u64>,
+        /// `fdatasync` omits the times and the further names of the file.
+        has_only_data: bool,
+    },
     All,
 }
 
-pub(super) struct Change<T> {
-    pub(super) number: u64,
-    pub(super) at: SimTime,
-    pub(super) what: T,
-}
-
-pub(super) enum Edit {
-    Write { offset: u64, bytes: Vec<u8> },
-    Resize(u64),
+/// A sync covers nothing that happens after its start.
+#[derive(Clone)]
+pub(super) struct Sync {
+    pub(super) scope: SyncScope,
+    pub(super) began_at: SimTime,
+    /// The number of the last change that it covers.
+    pub(super) last: u64,
 }
 
 /// A step becomes durable as a whole.
+#[derive(Clone)]
 pub(super) struct Step {
     pub(super) names: Vec<(Name, Option<FileId>)>,
-    /// The file whose earlier edits become durable with this step.
-    pub(super) flushes: Option<FileId>,
-    /// Such as ``the removal of `data/a` ``. A change of size has none.
-    pub(super) description: Option<String>,
+    /// Such as ``the removal of `data/a` ``.
+    pub(super) description: String,
+}
+
+impl SyncScope {
+    /// `fsync`
+    pub(super) fn whole_file(id: FileId) -> Self {
+        SyncScope::File {
+            id,
+            pages: ALL_PAGES,
+            has_only_data: false,
+        }
+    }
 }
 
 impl FileSystem {
@@ -141,6 +173,9 @@ impl FileSystem {
             stored_names: BTreeMap::new(),
             journal: VecDeque::new(),
             last_change: 0,
+            last_journaled: 0,
+            committed: 0,
+            flushed: 0,
             used_blocks: 0,
             removed: BTreeMap::new(),
             dirty_files: BTreeSet::new(),
@@ -192,18 +227,18 @@ impl FileSystem {
         };
         let paths: Vec<String> = names.iter().map(|(name, _)| find_path(name)).collect();
 
-        let (description, flushes) = match (&names[..], &paths[..]) {
-            // `auto_da_alloc` writes a file before it replaces another one.
-            ([_, (target, file)], [from, to]) => {
-                let flushes = self.is_ext4() && self.names.contains_key(target);
-                (
-                    format!("the rename of `{from}` to `{to}`"),
-                    file.filter(|_| flushes),
-                )
-            }
-            ([(_, None)], _) => (format!("the removal of `{}`", paths[0]), None),
-            _ => (format!("the creation of `{}`", paths[0]), None),
+        let description = match (&names[..], &paths[..]) {
+            (_, [from, to]) => format!("the rename of `{from}` to `{to}`"),
+            ([(_, None)], _) => format!("the removal of `{}`", paths[0]),
+            _ => format!("the creation of `{}`", paths[0]),
         };
+
+        // `auto_da_alloc` starts to write a file before it replaces another one.
+        if let [(_, None), (target, Some(id))] = &names[..]
+            && self.names.contains_key(target)
+        {
+            self.start_delayed_pages(*id);
+        }
 
         let number = self.last_change + 1;
         for ((name, id), path) in names.iter().zip(paths) {
@@ -235,32 +270,59 @@ impl FileSystem {
             self.follow_rename(id);
         }
 
-        self.add_step(Step {
-            names,
-            flushes,
-            description: Some(description),
-        });
+        let step = self.record(Step { names, description });
+        self.journal.push_back(step);
+        self.last_journaled = number;
         self.write_back();
     }
 
     pub(super) fn write(&mut self, id: FileId, offset: u64, bytes: Vec<u8>) {
         let size = bytes.len() as u64;
-        self.allocate(id, offset, size);
+        let pages = find_pages(offset, size);
+        let (now, number) = (self.now, self.last_change + 1);
 
         let Some(file) = self.files.get_mut(&id).filter(|_| size > 0) else {
-            return;
+            return self.allocate(id, offset, size);
         };
         file.size = file.size.max(offset + size);
 
+        let new_pages = pages.clone().filter(|page| !file.blocks.contains(*page));
+        file.delayed.extend(new_pages.map(|page| (page, number)));
+
+        if file.modified_at.is_none_or(|at| now.since(at) >= TICK) {
+            file.modified_at = Some(now);
+            file.last_change = number;
+            self.last_journaled = number;
+        }
+
         // The write makes whole pages dirty again.
-        let pages = find_pages(offset, size);
-        let is_dirty = |(offset, _): &mut (u64, Vec<u8>)| pages.contains(&(*offset / PAGE_BYTES));
+        let is_dirty = |(offset, _): &mut Piece| pages.contains(&(*offset / PAGE_BYTES));
         let writes: Vec<_> = file.failed.extract_if(.., is_dirty).collect();
 
+        self.allocate(id, offset, size);
         for (offset, bytes) in writes.into_iter().chain([(offset, bytes)]) {
             self.edit(id, Edit::Write { offset, bytes });
         }
         self.write_back();
+    }
+
+    /// `O_DIRECT` passes the page cache, but not the cache of the disk.
+    pub(super) fn write_directly(&mut self, id: FileId, offset: u64, bytes: Vec<u8>) {
+        let pages = find_pages(offset, bytes.len() as u64);
+
+        self.write(id, offset, bytes);
+        self.add_write_out(id, pages, Progress::Cached, self.last_change);
+    }
+
+    /// `sync_file_range`
+    pub(super) fn write_out(&mut self, id: FileId, pages: Range<u64>, waits: bool) {
+        let progress = match waits {
+            true => Progress::Cached,
+            false => Progress::Started,
+        };
+
+        self.last_change += 1;
+        self.add_write_out(id, pages, progress, self.last_change);
     }
 
     pub(super) fn resize(&mut self, id: FileId, size: u64) {
@@ -273,91 +335,111 @@ impl FileSystem {
         };
 
         let old_size = std::mem::replace(&mut file.size, size);
+        file.was_emptied |= size == 0;
+        file.delayed.split_off(&size.div_ceil(PAGE_BYTES));
         file.failed.retain_mut(|(offset, bytes)| {
             bytes.truncate(size.saturating_sub(*offset) as usize);
             !bytes.is_empty()
         });
 
-        if size != old_size {
+        if size != old_size || !file.unsynced.is_empty() {
             self.edit(id, Edit::Resize(size));
-            self.get(id).last_needed_change = self.add_flush(id);
         }
+        self.change_inode(id);
+    }
+
+    /// `fallocate`, before the `resize` that follows if it extends the file.
+    pub(super) fn reserve(&mut self, id: FileId, offset: u64, size: u64, keeps_size: bool) {
+        self.allocate(id, offset, size);
+
+        let Some(file) = self.files.get_mut(&id) else {
+            return;
+        };
+        take_range(&mut file.delayed, &find_pages(offset, size));
+
+        let end = offset + size;
+        if !keeps_size && end <= file.size && !file.unsynced.is_empty() {
+            self.edit(id, Edit::Reserve(end));
+        } else {
+            self.last_change += 1;
+        }
+
+        self.change_inode(id);
+        self.get(id).last_needed_change = self.last_change;
     }
 
     /// The permissions or the times have changed.
     pub(super) fn change_inode(&mut self, id: FileId) {
         if let Some(file) = self.files.get_mut(&id) {
             file.last_change = self.last_change;
+            self.last_journaled = self.last_change;
         }
     }
 
-    /// `auto_da_alloc` writes a file that a program has emptied, filled again and closed.
-    pub(super) fn close_emptied(&mut self, id: FileId) {
-        if self.is_ext4() && self.files.contains_key(&id) {
-            self.add_flush(id);
+    /// `auto_da_alloc` starts to write a file that a program has emptied, filled again and closed.
+    pub(super) fn close(&mut self, id: FileId) {
+        let file = self.files.get_mut(&id);
+        if file.is_some_and(|file| std::mem::take(&mut file.was_emptied)) {
+            self.start_delayed_pages(id);
         }
     }
 
-    /// Makes the changes up to the number `last` durable.
-    pub(super) fn sync(&mut self, scope: SyncScope, last: u64) {
-        self.commit(self.find_last_needed_step(scope, last).min(last));
+    pub(super) fn begin_sync(&self, scope: SyncScope) -> Sync {
+        Sync {
+            scope,
+            began_at: self.now,
+            last: self.last_change,
+        }
+    }
 
-        for id in self.list_dirty_files(scope) {
-            self.flush(id, last);
+    /// Makes the scope durable at once.
+    pub(super) fn sync(&mut self, scope: SyncScope) {
+        self.end_sync(&self.begin_sync(scope));
+    }
 
-            if let Some(file) = self.files.get_mut(&id) {
-                file.synced_at = Some(self.now);
+    pub(super) fn end_sync(&mut self, sync: &Sync) {
+        let needed = self.find_needed_commit(sync).min(sync.last);
+        let (ids, pages) = self.list_synced_files(&sync.scope);
+        let is_of_folder = matches!(sync.scope, SyncScope::File { id, .. }
+            if self.files.get(&id).is_some_and(File::is_folder));
+
+        if self.is_ext4() || is_of_folder || sync.scope == SyncScope::All {
+            self.commit(needed);
+        }
+
+        // The sync of a folder flushes the cache only as a part of a commit (`ext4_fsync_journal`).
+        self.flush_cache(match is_of_folder {
+            true => sync.last.min(self.last_journaled),
+            false => sync.last,
+        });
+
+        for id in ids {
+            let Some(file) = self.files.get_mut(&id) else {
+                continue;
+            };
+
+            if file.unsynced.are_within(&pages, sync.last) {
+                file.last_sync = Some(sync.began_at..self.now);
+                self.store(id, sync.last);
+            } else {
+                file.committed = file.committed.max(needed);
+                self.add_write_out(id, pages.clone(), Progress::Synced, sync.last);
             }
-        }
-    }
-
-    pub(super) fn list_dirty_files(&self, scope: SyncScope) -> Vec<FileId> {
-        match scope {
-            SyncScope::File(id) | SyncScope::Data(id) => vec![id],
-            SyncScope::All => Vec::from_iter(self.dirty_files.iter().copied()),
         }
     }
 
     /// Linux marks the pages as clean, so reads still return them, and no later sync writes them.
-    pub(super) fn fail_sync(&mut self, id: FileId, last: u64) {
-        let Some(file) = self.files.get_mut(&id) else {
-            return;
-        };
+    /// Returns the files of the sync.
+    pub(super) fn fail_sync(&mut self, sync: &Sync) -> Vec<FileId> {
+        let (ids, pages) = self.list_synced_files(&sync.scope);
 
-        // A later write to the same page has made it dirty again.
-        let mut dirty_pages = Vec::new();
-        let mut kept = VecDeque::new();
-        let mut failed = Vec::new();
-        let mut is_resized = false;
-
-        for change in std::mem::take(&mut file.unsynced).into_iter().rev() {
-            let Edit::Write { offset, bytes } = &change.what else {
-                is_resized = true;
-                kept.push_front(change);
-                continue;
-            };
-
-            for (offset, piece) in split_at_units(*offset, bytes, PAGE_BYTES) {
-                let page = offset / PAGE_BYTES;
-                if change.number > last || is_resized || dirty_pages.contains(&page) {
-                    dirty_pages.push(page);
-                    let what = Edit::Write {
-                        offset,
-                        bytes: piece.to_vec(),
-                    };
-                    kept.push_front(Change {
-                        what,
-                        number: change.number,
-                        at: change.at,
-                    });
-                } else {
-                    failed.push((offset, piece.to_vec()));
-                }
+        for id in &ids {
+            if let Some(file) = self.files.get_mut(id) {
+                let failed = file.unsynced.remove_failed(&pages, sync.last);
+                file.failed.extend(failed);
             }
         }
-
-        file.unsynced = kept;
-        file.failed.extend(failed.into_iter().rev());
+        ids
     }
 
     /// Does what the kernel has done by itself until now.
@@ -367,28 +449,35 @@ impl FileSystem {
         }
 
         let now = self.now;
-        let old_steps = self
-            .journal
-            .iter()
-            .take_while(|step| now.since(step.at) >= MAX_AGE_OF_JOURNAL);
-        if let Some(step) = old_steps.last() {
-            self.commit(step.number);
+        let is_due = |at: SimTime| now.since(at) >= MAX_AGE_OF_JOURNAL;
+        let steps = self.journal.partition_point(|step| is_due(step.at));
+        let edits = self.expiring.partition_point(|edit| is_due(edit.at));
+
+        let last_step = steps.checked_sub(1).map(|last| self.journal[last].number);
+        let last_edit = edits.checked_sub(1).map(|last| self.expiring[last].number);
+        if let Some(last) = last_step.max(last_edit) {
+            self.commit(last);
+            self.flush_cache(last);
         }
 
         let is_old = |edit: &Change<FileId>| now.since(edit.at) >= MAX_AGE_OF_DATA;
         while self.expiring.front().is_some_and(is_old) {
             let edit = self.expiring.pop_front().expect("the queue has a front");
-            self.flush(edit.what, edit.number);
+            self.store(edit.what, edit.number);
         }
+    }
+
+    /// What the cache of the disk had after the change with the number `last` is durable.
+    pub(super) fn flush_cache(&mut self, last: u64) {
+        self.flushed = self.flushed.max(last);
     }
 
     /// Makes the journal durable up to the number `last`.
     pub(super) fn commit(&mut self, last: u64) {
+        self.committed = self.committed.max(last.min(self.last_change));
+
         while self.journal.front().is_some_and(|step| step.number <= last) {
             let step = self.journal.pop_front().expect("the journal has a front");
-            if let Some(id) = step.what.flushes {
-                self.flush(id, step.number);
-            }
 
             for id in apply_names(&mut self.stored_names, &step.what.names) {
                 let file = self.get(id);
@@ -407,6 +496,7 @@ impl FileSystem {
     /// Programs see what is on the disk. The journal must be empty, and no file may have unsynced edits.
     pub(super) fn mount(&mut self) {
         self.names = self.stored_names.clone();
+        self.committed = self.last_change;
         self.dirty_files.clear();
         self.expiring.clear();
         self.removed.clear();
@@ -423,6 +513,8 @@ impl FileSystem {
             assert!(file.unsynced.is_empty(), "the crash has decided all edits");
             file.durable_links = file.links;
             file.size = file.stored.size;
+            file.delayed.clear();
+            file.was_emptied = false;
 
             // The blocks of `fallocate` outlast a crash. Those of lost writes do not.
             if file.links == 0 {
@@ -458,25 +550,77 @@ impl FileSystem {
     }
 
     /// `ext4_sync_file` waits only for the transaction that has last changed the inode.
-    fn find_last_needed_step(&self, scope: SyncScope, last: u64) -> u64 {
-        let (SyncScope::File(id) | SyncScope::Data(id)) = scope else {
-            return last;
+    fn find_needed_commit(&self, sync: &Sync) -> u64 {
+        let SyncScope::File {
+            id,
+            pages,
+            has_only_data,
+        } = &sync.scope
+        else {
+            return sync.last;
         };
-        let Some(file) = self.files.get(&id) else {
+        let Some(file) = self.files.get(id) else {
             return 0;
         };
 
-        match (self.rules.kind, scope) {
-            (FileSystemKind::Strict, _) if file.is_folder() => file.last_change,
-            (FileSystemKind::Strict, _) => 0,
-            // The blocks are allocated only now, in the running transaction.
-            _ if file.is_folder() || file.needs_journal(last) => last,
-            (_, SyncScope::Data(_)) => file.last_needed_change,
+        let of_inode = match (file.is_folder(), has_only_data) {
+            (true, _) if self.is_ext4() => sync.last,
+            (false, true) => file.last_needed_change,
             _ => file.last_change,
+        };
+        let of_data = file
+            .unsynced
+            .find_needed_commit(&file.stored, pages, sync.last);
+        of_inode.max(of_data)
+    }
+
+    fn list_synced_files(&self, scope: &SyncScope) -> (Vec<FileId>, Range<u64>) {
+        match scope {
+            SyncScope::File { id, pages, .. } => (vec![*id], pages.clone()),
+            SyncScope::All => (Vec::from_iter(self.dirty_files.iter().copied()), ALL_PAGES),
         }
     }
 
-    fn flush(&mut self, id: FileId, last: u64) {
+    /// `ext4_alloc_da_blocks` also starts the other dirty pages, but does nothing if Linux has
+    /// already written the delayed ones.
+    fn start_delayed_pages(&mut self, id: FileId) {
+        let Some(file) = self.files.get(&id) else {
+            return;
+        };
+
+        let pages = Vec::from_iter(file.delayed.keys().copied());
+        self.last_change += 1;
+
+        for run in pages.chunk_by(|page, next| page + 1 == *next) {
+            let range = run[0]..run[0] + run.len() as u64;
+            self.add_write_out(id, range, Progress::Started, self.last_change);
+        }
+    }
+
+    fn add_write_out(&mut self, id: FileId, pages: Range<u64>, progress: Progress, number: u64) {
+        // POSIX promises nothing for less than a sync.
+        let counts = self.is_ext4() || progress == Progress::Synced;
+        let file = self.files.get_mut(&id);
+        let Some(file) = file.filter(|file| counts && !file.unsynced.is_empty()) else {
+            return;
+        };
+
+        let later = take_range(&mut file.delayed, &pages).into_iter();
+        file.delayed
+            .extend(later.filter(|(_, first)| *first > number));
+
+        let (at, what) = (self.now, Edit::WriteOut { pages, progress });
+        file.unsynced.insert(Change { number, at, what });
+
+        // The number of a sync is older than its end, and the sync has made its own commit.
+        if progress != Progress::Synced {
+            let what = id;
+            self.expiring.push_back(Change { number, at, what });
+        }
+    }
+
+    /// Makes the edits of a file durable up to the number `last`.
+    fn store(&mut self, id: FileId, last: u64) {
         #[cfg(test)]
         {
             self.visits += 1;
@@ -486,7 +630,9 @@ impl FileSystem {
             return;
         };
 
-        file.flush(last);
+        file.unsynced.store(&mut file.stored, last);
+        file.delayed.retain(|_, first| *first > last);
+
         if file.unsynced.is_empty() {
             self.dirty_files.remove(&id);
         }
@@ -503,23 +649,6 @@ impl FileSystem {
         self.used_blocks += blocks.count();
     }
 
-    /// Returns the number of the step.
-    fn add_flush(&mut self, id: FileId) -> u64 {
-        self.add_step(Step {
-            names: Vec::new(),
-            flushes: Some(id),
-            description: None,
-        });
-
-        self.get(id).last_change = self.last_change;
-        self.last_change
-    }
-
-    fn add_step(&mut self, step: Step) {
-        let step = self.record(step);
-        self.journal.push_back(step);
-    }
-
     fn edit(&mut self, id: FileId, edit: Edit) {
         let change @ Change { number, at, .. } = self.record(edit);
         if self.is_ext4() {
@@ -528,9 +657,7 @@ impl FileSystem {
         }
 
         self.dirty_files.insert(id);
-        let file = self.get(id);
-        file.last_change = number;
-        file.unsynced.push_back(change);
+        self.get(id).unsynced.insert(change);
     }
 
     pub(super) fn get(&mut self, id: FileId) -> &mut File {
@@ -577,26 +704,6 @@ impl File {
 
     fn is_folder(&self) -> bool {
         self.mode >> 12 == FOLDER
-    }
-
-    fn needs_journal(&self, last: u64) -> bool {
-        let mut edits = self.unsynced.iter().take_while(|edit| edit.number <= last);
-
-        edits.any(|edit| match &edit.what {
-            Edit::Write { offset, bytes } => self.stored.needs_journal(*offset, bytes.len()),
-            Edit::Resize(_) => true,
-        })
-    }
-
-    fn flush(&mut self, last: u64) {
-        let count = self.unsynced.partition_point(|edit| edit.number <= last);
-
-        for edit in self.unsynced.drain(..count) {
-            match edit.what {
-                Edit::Write { offset, bytes } => self.stored.write(offset, &bytes),
-                Edit::Resize(size) => self.stored.resize(size),
-            }
-        }
     }
 }
 

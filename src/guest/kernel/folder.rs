@@ -97,6 +97,7 @@ impl OwnFolder {
             FileRequest::MeasureSpace {} => return Reply::with_values([SPACE; 2]),
             FileRequest::CheckWritable { .. }
             | FileRequest::Reserve { .. }
+            | FileRequest::WriteOut { .. }
             | FileRequest::CloseEmptied { .. }
             | FileRequest::BeginSync { .. }
             | FileRequest::CheckSync { .. } => {}

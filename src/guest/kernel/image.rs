@@ -47,7 +47,7 @@ impl Disk {
             positions.entry(id).or_insert(entries.len());
 
             let content = match (mode >> 12, same_as) {
-                (REGULAR, None) => read_content(fs::File::open(&real)?)?,
+                (REGULAR, None) => read_content(&fs::File::open(&real)?)?,
                 _ => Content::default(),
             };
             entries.push(ImageEntry {

@@ -2,10 +2,10 @@
 //! a disk. It answers the requests of the library within a turn.
 //!
 //! * `folder` has the inodes, and `real_files` the files that stand for them. `file_system` knows what
-//!   is durable, with the `content` and the `blocks` of each file, and `crash` decides about the rest.
-//!   `mappings` lists the files that change without a call. `disk` connects them with the `syncs`.
-//!   `restore` applies a crash to the real files, `damage` changes synced files, and
-//!   `image` copies a whole disk.
+//!   is durable, with the `content`, the `blocks` and the unsynced `edits` of each file. `crash` and
+//!   `survival` draw the rest. `mappings` finds the changes that no call makes.
+//!   `disk` connects them with the `syncs`. `restore` applies a crash to the real files, `damage`
+//!   changes synced files, and `image` copies a whole disk.
 //! * `sockets` has the calls of TCP, `connection` the protocol, and `segment` its messages. `datagrams`
 //!   has UDP, and the sockets of `netlink`. `socket_table` lists them for `/proc`.
 //! * `sdk_output` collects the assertions of programs.
@@ -28,6 +28,7 @@ mod crash_states;
 mod damage;
 mod datagrams;
 mod disk;
+mod edits;
 mod file_system;
 mod folder;
 mod image;
@@ -44,6 +45,7 @@ mod shared_memory;
 mod socket;
 mod socket_table;
 mod sockets;
+mod survival;
 mod syncs;
 mod tcp_information;
 #[cfg(test)]
@@ -491,7 +493,7 @@ impl Kernel {
                 }
             }
             Request::SearchMemory { real_id } => {
-                devices.sdk_output.search_ending_process(program, real_id)
+                devices.sdk_output.search_ending_process(program, real_id);
             }
             Request::TakeTurns {} => drop(self.takers.insert(program, process)),
             Request::WakeHost {} => self.wake_other_programs(program),

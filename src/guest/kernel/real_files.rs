@@ -8,39 +8,57 @@ use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
 use std::path::Path;
 
-use super::content::{Content, PAGE_BYTES};
+use super::content::{Content, PAGE_BYTES, ZEROS, split_at_units};
 use crate::guest::wire::Identity;
 
 pub(super) use system::*;
 
-/// Skips the holes, so the time does not depend on their size.
-pub(super) fn read_content(mut file: File) -> io::Result<Content> {
+const BYTES_PER_CALL: u64 = 256 << 10;
+
+/// A page of zeros becomes a hole.
+pub(super) fn read_content(file: &File) -> io::Result<Content> {
     let mut content = Content::default();
     let size = file.metadata()?.len();
-    let mut page = Vec::new();
-    let mut next = 0;
 
-    while let Some(data) = find_data(&file, next..size) {
-        file.seek(SeekFrom::Start(data.start))?;
-        next = data.end;
-
-        for offset in data.step_by(PAGE_BYTES as usize) {
-            page.clear();
-            Read::take(&mut file, PAGE_BYTES).read_to_end(&mut page)?;
-
-            if page.iter().any(|byte| *byte != 0) {
-                content.write(offset, &page);
-            }
+    visit_pages(file, 0..size, |offset, page| {
+        if *page != ZEROS[..page.len()] {
+            content.write(offset, page);
         }
-    }
+    })?;
 
     content.size = size;
     Ok(content)
 }
 
-pub(super) fn write_content(path: &Path, content: &Content) -> io::Result<()> {
-    const BYTES_PER_CALL: u64 = 256 << 10;
+/// Shows each page within `range` with its offset. Skips the holes, so the time does not depend on
+/// their size.
+pub(super) fn visit_pages(
+    mut file: &File,
+    mut range: Range<u64>,
+    mut visit: impl FnMut(u64, &[u8]),
+) -> io::Result<()> {
+    let mut bytes = Vec::new();
 
+    while let Some(data) = find_data(file, range.clone()) {
+        let start = data.start - data.start % PAGE_BYTES;
+        range.start = data.end.next_multiple_of(PAGE_BYTES).min(range.end);
+        file.seek(SeekFrom::Start(start))?;
+
+        for offset in (start..range.start).step_by(BYTES_PER_CALL as usize) {
+            let size = BYTES_PER_CALL.min(range.start - offset);
+            bytes.clear();
+            bytes.reserve(size as usize);
+            file.take(size).read_to_end(&mut bytes)?;
+
+            for (offset, page) in split_at_units(offset, &bytes, PAGE_BYTES) {
+                visit(offset, page);
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn write_content(path: &Path, content: &Content) -> io::Result<()> {
     let capacity = content.size.min(BYTES_PER_CALL) as usize;
     let mut file = BufWriter::with_capacity(capacity, File::create(path)?);
     let mut end = 0;
@@ -61,7 +79,7 @@ pub(super) fn write_content(path: &Path, content: &Content) -> io::Result<()> {
 }
 
 pub(in crate::guest) fn copy_with_holes(from: &Path, to: &Path) -> io::Result<()> {
-    write_content(to, &read_content(File::open(from)?)?)?;
+    write_content(to, &read_content(&File::open(from)?)?)?;
     fs::set_permissions(to, fs::metadata(from)?.permissions())
 }
 
@@ -212,7 +230,7 @@ mod system {
     pub(super) fn find_data(file: &File, range: Range<u64>) -> Option<Range<u64>> {
         let start = seek(file, SeekFrom::Data(range.start)).ok()?;
         let end = seek(file, SeekFrom::Hole(start)).unwrap_or(range.end);
-        Some(start..end).filter(|data| !data.is_empty())
+        Some(start..end.min(range.end)).filter(|data| !data.is_empty())
     }
 }
 
@@ -267,7 +285,7 @@ mod tests {
         let bytes_to_read: u64 = parts.map(|part| part.end - part.start).sum();
         assert!(bytes_to_read <= 4 << 20, "{bytes_to_read}");
 
-        let read = read_content(file).unwrap();
+        let read = read_content(&file).unwrap();
         assert_eq!(read.size, SIZE);
         assert!(read.list_pages().eq(content.list_pages()));
     }

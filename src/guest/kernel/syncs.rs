@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::ProgramIndex;
-use super::file_system::{FileId, FileSystem, SyncScope};
+use super::file_system::{FileId, FileSystem, Sync};
 use crate::guest::wire::Errno;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -17,17 +17,11 @@ pub(crate) enum SyncOutcome {
 /// Syncs have the numbers from 1, and end in their order.
 #[derive(Default)]
 pub(super) struct Syncs {
-    unfinished: VecDeque<Sync>,
+    /// Each with the program that waits for it.
+    unfinished: VecDeque<(ProgramIndex, Sync)>,
     pub(super) ended: u64,
     /// The last failure of each file. `None` stands for the whole disk.
     failures: BTreeMap<Option<FileId>, Failure>,
-}
-
-struct Sync {
-    program: ProgramIndex,
-    scope: SyncScope,
-    /// The number of the last change that the sync covers.
-    last: u64,
 }
 
 /// `errseq_t` of Linux.
@@ -38,12 +32,8 @@ struct Failure {
 
 impl Syncs {
     /// Returns the number of the sync.
-    pub(super) fn begin(&mut self, program: ProgramIndex, scope: SyncScope, last: u64) -> u64 {
-        self.unfinished.push_back(Sync {
-            program,
-            scope,
-            last,
-        });
+    pub(super) fn begin(&mut self, program: ProgramIndex, sync: Sync) -> u64 {
+        self.unfinished.push_back((program, sync));
         self.ended + self.unfinished.len() as u64
     }
 
@@ -53,21 +43,20 @@ impl Syncs {
         outcome: SyncOutcome,
         files: &mut FileSystem,
     ) -> Option<ProgramIndex> {
-        let sync = self.unfinished.pop_front()?;
+        let (program, sync) = self.unfinished.pop_front()?;
         self.ended += 1;
 
         match outcome {
-            SyncOutcome::Durable => files.sync(sync.scope, sync.last),
+            SyncOutcome::Durable => files.end_sync(&sync),
             SyncOutcome::Skipped => {}
             SyncOutcome::Failed => {
                 self.add_failure(None);
-                for id in files.list_dirty_files(sync.scope) {
-                    files.fail_sync(id, sync.last);
+                for id in files.fail_sync(&sync) {
                     self.add_failure(Some(id));
                 }
             }
         }
-        Some(sync.program)
+        Some(program)
     }
 
     pub(super) fn has_failures(&self) -> bool {

@@ -91,12 +91,12 @@ macro_rules! with_system_calls {
                 simulated(files::resize(descriptor, size));
             285 fallocate(descriptor: Descriptor, mode: i32, offset: Offset, size: Offset)
                 simulated(files::fallocate(descriptor, mode, offset, size));
-            74 fsync(descriptor: Descriptor) simulated(syncs::sync_file(descriptor, false));
-            75 fdatasync(descriptor: Descriptor) simulated(syncs::sync_file(descriptor, true));
+            74 fsync(descriptor: Descriptor) simulated(syncs::sync_file(descriptor, WHOLE_FILE, false));
+            75 fdatasync(descriptor: Descriptor) simulated(syncs::sync_file(descriptor, WHOLE_FILE, true));
             162 sync() simulated(syncs::sync());
             306 syncfs(descriptor: Descriptor) simulated(syncs::syncfs(descriptor));
             277 sync_file_range(descriptor: Descriptor, offset: Offset, size: Offset, flags: u32)
-                simulated(syncs::sync_file_range(descriptor, flags));
+                simulated(syncs::sync_file_range(descriptor, offset, size, flags));
             221 fadvise64(descriptor: Descriptor, offset: i64, size: i64, advice: i32) forwarded;
             187 readahead(descriptor: Descriptor, offset: i64, size: usize) forwarded;
             437 openat2() fails(NOSYS);
@@ -348,7 +348,7 @@ macro_rules! with_system_calls {
             // Memory.
             12 brk(end: usize) forwarded;
             9 mmap(address: usize, size: usize, protection: Flags, flags: Flags, descriptor: i32, offset: usize)
-                simulated(memory::mmap(call, size, protection, flags, descriptor));
+                simulated(memory::mmap(call, size, protection, flags, (descriptor, offset)));
             11 munmap(address: usize, size: usize) simulated(memory::munmap(call, address, size));
             25 mremap(address: usize, size: usize, new_size: usize)
                 simulated(memory::mremap(call, address, size, new_size));

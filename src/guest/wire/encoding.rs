@@ -195,6 +195,7 @@ mod tests {
             file: [10, u64::MAX - 1],
             offset: 0xfdfe,
             bytes: (0..=255).collect(),
+            is_direct: true,
         };
         let sent: (Slot, _) = (3, Request::File { request });
 

@@ -299,10 +299,12 @@ declare_enum! {
         /// The entries have changed in one step.
         Link { entries: Vec<Entry>, is_new_file: bool },
         /// Precedes the real write. Returns the number of bytes that fit on the disk.
-        Write { file: Identity, offset: u64, bytes: Vec<u8> },
+        Write { file: Identity, offset: u64, bytes: Vec<u8>, is_direct: bool },
         Resize { file: Identity, size: u64 },
-        /// Allocates the blocks of a range, without a change of the size.
-        Reserve { file: Identity, offset: u64, size: u64 },
+        /// Allocates the blocks of a range. A `Resize` follows if the file grows.
+        Reserve { file: Identity, offset: u64, size: u64, keeps_size: bool },
+        /// Sends the dirty pages to the disk, but does not flush its cache.
+        WriteOut { file: Identity, span: Span, waits: bool },
         /// The process has closed a descriptor through which it had emptied the file.
         CloseEmptied { file: Identity },
         /// The permissions or the times have changed. The times are those of access and modification.
@@ -310,7 +312,7 @@ declare_enum! {
         /// The process can write to these files through memory, and to no others.
         KeepMappings { files: Vec<Identity> },
         /// Returns the number of the sync, or 0 if nothing has to be done.
-        BeginSync { file: Identity, has_only_data: bool },
+        BeginSync { file: Identity, span: Span, has_only_data: bool },
         /// Fails if a sync of the file has failed after the one with the number `since`, or if no call
         /// has reported its failure yet.
         CheckSync { file: Identity, since: u64 },
@@ -334,6 +336,9 @@ declare_enum! {
     }
 }
 
+/// The offsets of the start and the end of a part of a file.
+pub(crate) type Span = [u64; 2];
+pub(crate) const WHOLE_FILE: Span = [0, i64::MAX as u64];
 /// In `BeginSync` and `CheckSync`, stands for the whole disk.
 pub(crate) const ALL_FILES: Identity = [0; 2];
 /// In `ChangeInode`, keeps a time.

@@ -96,7 +96,6 @@ pub(super) struct Machine {
     pub(super) installed: BTreeMap<&'static str, String>,
     /// Those that the prepared disk has got.
     pub(super) prepared: Vec<(&'static str, String)>,
-    pub(super) mapped_files: BTreeSet<String>,
 }
 
 #[derive(Clone, Copy, Default)]

@@ -507,7 +507,7 @@ impl ServerNode {
                 }
             }
             HostEvent::Damage(text) => ctx.observe(Observation::Damage(text)),
-            HostEvent::Disk(event) => self.handle_disk_event(event, machine, ctx),
+            HostEvent::Disk(event) => self.handle_disk_event(event, ctx),
         }
     }
 
@@ -555,12 +555,7 @@ impl ServerNode {
         }
     }
 
-    fn handle_disk_event(
-        &mut self,
-        event: DiskEvent,
-        machine: &mut Machine,
-        ctx: &mut Context<Self>,
-    ) {
+    fn handle_disk_event(&mut self, event: DiskEvent, ctx: &mut Context<Self>) {
         match event {
             DiskEvent::Sync(path) => {
                 ctx.write(Record::Sync(path));
@@ -579,17 +574,6 @@ impl ServerNode {
                     self.records.push_back(false);
                 }
             }
-            DiskEvent::Mapped(path) if machine.mapped_files.insert(path.clone()) => {
-                let text = format!(
-                    "writes to `{path}` through a shared mapping, which atropos does not model: a \
-                     crash loses nothing that the file got until its mapping ended"
-                );
-                log(format!("a process {text}"), ctx);
-
-                let warning = &mut self.deployment.account.borrow_mut().mapped_file;
-                warning.get_or_insert(format!("n{} {text}", self.id.0));
-            }
-            DiskEvent::Mapped(_) => {}
         }
     }
 

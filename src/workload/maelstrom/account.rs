@@ -148,8 +148,6 @@ pub(crate) struct ServerAccount {
     pub(crate) writes_lost: u64,
     pub(crate) writes_torn: u64,
     pub(crate) process_restarts: u64,
-    /// The warning about the first file with a shared writable mapping.
-    pub(crate) mapped_file: Option<String>,
     /// The warning about the first process that has failed after SIGTERM.
     pub(crate) failed_shutdown: Option<String>,
     /// The first line of text that a client has printed on stdout before `init_ok`.

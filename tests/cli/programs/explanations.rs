@@ -14,7 +14,11 @@ fn run_script(script: &str, faults: &str) -> String {
         "processes = ['sh server.sh {{{{ bin }}}}']\nfiles.'server.sh' = '''\n{script}\n'''"
     );
     let folder = create_ready_store(1, &servers, faults);
-    folder.atropos("run test.toml").with(1).unwrapped()
+
+    // A crash can also keep all changes.
+    let mut runs = (0..8).map(|seed| folder.atropos(&format!("run test.toml --seed {seed}")));
+    let failed = runs.find(|run| run.code != Some(0));
+    failed.expect("a seed fails").with(1).unwrapped()
 }
 
 /// Returns the text from the first damage to the second.

@@ -104,6 +104,8 @@ fn calls_follow_their_man_pages() {
         "polls-file.sh",
         "ping-pong.sh",
         "socket-options.py",
+        "shared-ports.py",
+        "own-attributes.py",
         "kill-group.py",
         "write-with-dsync.py",
         "timer-value",
@@ -291,8 +293,7 @@ fn sparse_mapping_of_64_gib_ends() {
     let Some(folder) = open_cases() else { return };
     write_scenario(&folder, "sparse-mapping.py", "");
 
-    let err = folder.atropos("run test.toml").with(VALID).err;
-    assert!(err.contains("through a shared mapping"), "{err}");
+    folder.atropos("run test.toml").with(VALID);
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod limits;
 mod linux;
 mod native;
 mod omissions;
+mod power_cuts;
 mod real_processes;
 mod send_buffers;
 mod server_commands;

@@ -237,18 +237,6 @@ fn processes_of_a_host_share_its_files_and_sockets() {
 }
 
 #[test]
-fn shared_mapping_is_named_and_loses_nothing() {
-    let (folder, log) = run_processes(&HOST, "['{{ bin }} map']", CRASH);
-    assert!(log.contains("start 2\n"), "{log}");
-
-    let err = folder.atropos("run test.toml").err;
-    assert!(
-        err.contains("n0 writes to `data/mapped` through a shared mapping"),
-        "{err}"
-    );
-}
-
-#[test]
 fn file_loses_writes_again_after_its_mapping_has_ended() {
     let (folder, _) = run_processes(&HOST, "['{{ bin }} unmap']", CRASH);
 

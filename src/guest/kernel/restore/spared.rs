@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::guest::kernel::content::Content;
-use crate::guest::kernel::file_system::{Edit, FOLDER, File, FileId, FileSystem, Name};
+use crate::guest::kernel::file_system::{FOLDER, File, FileId, FileSystem, Name};
 
 pub(super) struct SparedFiles {
     names: BTreeMap<Name, Option<FileId>>,
@@ -71,13 +71,7 @@ impl SparedFiles {
 
 fn read_visible_content(file: &File) -> Content {
     let mut content = file.stored.clone();
-
-    for edit in &file.unsynced {
-        match &edit.what {
-            Edit::Write { offset, bytes } => content.write(*offset, bytes),
-            Edit::Resize(size) => content.resize(*size),
-        }
-    }
+    file.unsynced.clone().store(&mut content, u64::MAX);
 
     // No later edit has touched their pages.
     for (offset, bytes) in &file.failed {

@@ -14,6 +14,7 @@ use crate::model::clock::MICROSECOND;
 use crate::model::epoll::Event;
 use crate::model::scheduler::{Checkpoint, Interest};
 use crate::state::with;
+use crate::wire::WHOLE_FILE;
 use crate::wire::calls::{Support, find_call, numbers as nr, with_system_calls};
 use crate::{
     attributes, children, delivery, descriptors, epoll, exec, files, folders, futex, groups, host,

@@ -6,7 +6,7 @@
 use crate::kernel::{self, ACCESS_MODE, Errno, O_APPEND, PAGE_BYTES, Result, SEEK_CUR};
 use crate::layouts::FileType;
 use crate::link::{self, request_file};
-use crate::opening::{SYNCS_EACH_WRITE, open_real_file};
+use crate::opening::{O_DIRECT, O_DSYNC, O_SYNC, open_real_file, restore_flags};
 use crate::paths::Place;
 use crate::state::{Process, with};
 use crate::wire::{FileRequest, Identity, Request};
@@ -22,11 +22,14 @@ pub(crate) struct Placement {
     /// Without one, the write moves the position of the descriptor.
     pub(crate) offset: Option<u64>,
     pub(crate) appends: bool,
-    pub(crate) syncs: bool,
+    /// `O_DSYNC`, `O_SYNC` or 0.
+    pub(crate) sync_flags: usize,
 }
 
 pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Placement) -> Result {
-    let flags = read_flags_of_writer(descriptor)?;
+    let flags =
+        restore_flags(descriptor, read_flags_of_writer(descriptor)?)? | placement.sync_flags;
+    let is_direct = flags & O_DIRECT != 0;
 
     let start = match placement.offset {
         _ if flags & O_APPEND != 0 || placement.appends => {
@@ -46,7 +49,7 @@ pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Pl
     while written < bytes.len() {
         let piece = &bytes[written..bytes.len().min(written + MAX_BYTES_PER_REQUEST)];
         let offset = start + written as u64;
-        let piece = match with(|process| report_write(process, file, offset, piece)) {
+        let piece = match with(|process| report_write(process, file, offset, piece, is_direct)) {
             Ok(size) => &piece[..size],
             Err(error) if written == 0 => return Err(error),
             Err(_) => break,
@@ -62,18 +65,26 @@ pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Pl
         written += piece.len();
     }
 
-    if written > 0 && (flags & SYNCS_EACH_WRITE != 0 || placement.syncs) {
-        syncs::sync_file(descriptor, true)?;
+    if written > 0 && flags & O_DSYNC != 0 {
+        let span = [start, start + written as u64];
+        syncs::sync_file(descriptor, span, flags & O_SYNC != O_SYNC)?;
     }
     Ok(written)
 }
 
 /// Returns the number of bytes that fit on the disk.
-fn report_write(process: &mut Process, file: Identity, offset: u64, bytes: &[u8]) -> Result {
+fn report_write(
+    process: &mut Process,
+    file: Identity,
+    offset: u64,
+    bytes: &[u8],
+    is_direct: bool,
+) -> Result {
     let request = FileRequest::Write {
         file,
         offset,
         bytes: bytes.to_vec(),
+        is_direct,
     };
     let request = Request::File { request };
 
@@ -125,9 +136,15 @@ pub(crate) fn fallocate(descriptor: i32, mode: i32, offset: u64, size: u64) -> R
     }
 
     let file = status.identity();
-    request_file(FileRequest::Reserve { file, offset, size })?;
+    let keeps_size = mode == KEEP_SIZE;
+    request_file(FileRequest::Reserve {
+        file,
+        offset,
+        size,
+        keeps_size,
+    })?;
 
-    match mode == KEEP_SIZE || offset + size <= status.size {
+    match keeps_size || offset + size <= status.size {
         true => Ok(0),
         false => change_size(descriptor, offset + size),
     }

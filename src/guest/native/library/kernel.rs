@@ -137,6 +137,8 @@ integer_calls! {
     fn set_descriptor_flags(descriptor: i32, flags: usize) = fcntl[descriptor, 2, flags];
     fn get_status_flags(descriptor: i32) = fcntl[descriptor, 3];
     fn set_status_flags(descriptor: i32, flags: usize) = fcntl[descriptor, 4, flags];
+    fn set_signal_of_descriptor(descriptor: i32, signal: usize) = fcntl[descriptor, 10, signal];
+    fn get_signal_of_descriptor(descriptor: i32) = fcntl[descriptor, 11];
     fn create_event_descriptor(flags: usize) = eventfd2[0, flags];
     fn get_real_process_id() = getpid[];
     /// Takes effect at the next `execve`.

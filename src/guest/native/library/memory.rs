@@ -17,7 +17,7 @@ pub(crate) fn mmap(
     size: usize,
     protection: usize,
     flags: usize,
-    descriptor: i32,
+    (descriptor, offset): (i32, usize),
 ) -> Result {
     // The real machine may have such pages.
     if flags & MAP_HUGETLB != 0 {
@@ -33,7 +33,7 @@ pub(crate) fn mmap(
         {
             process
                 .mappings
-                .add(pages, file, protection & PROT_WRITE != 0);
+                .add(pages, (file, offset), protection & PROT_WRITE != 0);
         }
     })
 }
@@ -98,8 +98,8 @@ pub(crate) fn msync(address: usize, size: usize, flags: i32) -> Result {
 
     if flags & MS_SYNC != 0 {
         let pages = find_pages(address, size);
-        for file in with(|process| process.mappings.list_files(&pages)) {
-            syncs::sync_mapped_file(file)?;
+        for (file, span) in with(|process| process.mappings.list_spans(&pages)) {
+            syncs::sync_mapped_file(file, span)?;
         }
     }
     Ok(0)

@@ -20,14 +20,17 @@ use crate::wire::{FileRequest, OWN_FOLDER, SDK_FILE, SDK_FOLDER};
 use crate::{host, readiness, threads};
 
 const O_EXCL: usize = 0o200;
-const O_DSYNC: usize = 0o10_000;
-const O_DIRECT: usize = 0o40_000;
+pub(crate) const O_DSYNC: usize = 0o10_000;
+pub(crate) const O_DIRECT: usize = 0o40_000;
 const O_DIRECTORY: usize = 0o200_000;
 const O_NOFOLLOW: usize = 0o400_000;
-const O_SYNC: usize = 0o4_010_000;
+pub(crate) const O_SYNC: usize = 0o4_010_000;
 const O_TMPFILE: usize = 0o20_000_000;
-/// `O_NOATIME` stands for `O_DSYNC` in the real descriptor, which would wait for the real disk.
-pub(crate) const SYNCS_EACH_WRITE: usize = 0o1_000_000;
+const O_NOATIME: usize = 0o1_000_000;
+
+/// With these flags, a real descriptor would wait for the real disk. It has `O_NOATIME` instead, and
+/// a bit for each of them in the number of `F_SETSIG`. So they follow it through `dup`, `fork` and `exec`.
+const HIDDEN_FLAGS: [usize; 3] = [O_DSYNC, O_SYNC & !O_DSYNC, O_DIRECT];
 
 /// `O_SYNC` contains the bit of `O_DSYNC`, and a program's `O_TMPFILE` that of `O_DIRECTORY`.
 /// So the longer of each pair comes first.
@@ -46,7 +49,7 @@ const FLAG_NAMES: [(usize, &str); 17] = [
     (O_TMPFILE | O_DIRECTORY, "O_TMPFILE"),
     (O_DIRECTORY, "O_DIRECTORY"),
     (O_NOFOLLOW, "O_NOFOLLOW"),
-    (0o1_000_000, "O_NOATIME"),
+    (O_NOATIME, "O_NOATIME"),
     (O_CLOEXEC, "O_CLOEXEC"),
     (O_PATH, "O_PATH"),
 ];
@@ -133,15 +136,7 @@ pub(crate) fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(
     let writes = flags & (ACCESS_MODE | O_TRUNC) != 0;
     let creates = flags & O_CREAT != 0 && !place.path.to_bytes().ends_with(b"/");
 
-    let mut real_flags = flags & !(O_DIRECT | SYNCS_EACH_WRITE);
-    if writes && flags & O_DSYNC != 0 {
-        let marker = if host::is_simulated() {
-            SYNCS_EACH_WRITE
-        } else {
-            0
-        };
-        real_flags = real_flags & !O_SYNC | marker;
-    }
+    let real_flags = flags & !(O_SYNC | O_DIRECT | O_NOATIME);
     let open = |flags| kernel::open_at(place.folder, &place.path, flags, mode);
     let open_unchanged = |flags| Ok((open(flags)?, false));
 
@@ -159,10 +154,9 @@ pub(crate) fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(
             }
 
             let create = || open(real_flags).map(|opened| opened as usize);
-            return Ok((
-                folders::change(Change::Create, &[place], create)? as i32,
-                false,
-            ));
+            let opened = folders::change(Change::Create, &[place], create)? as i32;
+            hide_flags(opened, flags)?;
+            return Ok((opened, false));
         }
         Err(error) if flags & O_CREAT == 0 => return Err(error),
         Ok(status) if !is_exclusive => status,
@@ -182,6 +176,7 @@ pub(crate) fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(
 
     check_writable(&status, false, place)?;
     let opened = open(real_flags)?;
+    hide_flags(opened, flags)?;
 
     let is_emptied = flags & O_TRUNC != 0 && status.kind() == FileType::Regular;
     if is_emptied {
@@ -223,16 +218,44 @@ fn open_pipe(open: impl Fn(usize) -> Result<i32>, flags: usize) -> Result<i32> {
 
 /// Serves `F_GETFL` for a regular file.
 pub(crate) fn get_flags(descriptor: i32) -> Result {
-    let flags = kernel::get_status_flags(descriptor)?;
-
-    match flags & SYNCS_EACH_WRITE {
-        0 => Ok(flags),
-        marker => Ok(flags & !marker | O_DSYNC),
-    }
+    restore_flags(descriptor, kernel::get_status_flags(descriptor)?)
 }
 
-/// Serves `F_SETFL` for a regular file.
+/// Serves `F_SETFL` for a regular file. It cannot change `O_SYNC`.
 pub(crate) fn set_flags(descriptor: i32, flags: usize) -> Result {
-    let marker = kernel::get_status_flags(descriptor)? & SYNCS_EACH_WRITE;
-    kernel::set_status_flags(descriptor, flags & !(O_DIRECT | SYNCS_EACH_WRITE) | marker)
+    let flags = flags & !O_SYNC | get_flags(descriptor)? & O_SYNC;
+
+    kernel::set_status_flags(descriptor, flags & !(O_DIRECT | O_NOATIME))?;
+    hide_flags(descriptor, flags)
+}
+
+/// Turns the flags of a real descriptor into those that the program has set.
+pub(crate) fn restore_flags(descriptor: i32, real_flags: usize) -> Result {
+    if real_flags & O_NOATIME == 0 {
+        return Ok(real_flags);
+    }
+
+    let bits = kernel::get_signal_of_descriptor(descriptor)?;
+    let hidden = (0..)
+        .zip(HIDDEN_FLAGS)
+        .filter(|(bit, _)| bits & 1 << bit != 0);
+    Ok(hidden.fold(real_flags & !O_NOATIME, |flags, (_, flag)| flags | flag))
+}
+
+fn hide_flags(descriptor: i32, flags: usize) -> Result {
+    let hidden = (0..)
+        .zip(HIDDEN_FLAGS)
+        .filter(|(_, flag)| flags & flag != 0);
+    let bits = hidden.map(|(bit, _)| 1 << bit).sum();
+
+    // Only the owner of a file may set `O_NOATIME`, and a program can write only to its own files.
+    if bits == 0
+        || !host::is_simulated()
+        || kernel::get_status_flags(descriptor)? & ACCESS_MODE == 0
+    {
+        return Ok(0);
+    }
+
+    kernel::set_signal_of_descriptor(descriptor, bits)?;
+    kernel::set_status_flags(descriptor, flags & !O_DIRECT | O_NOATIME)
 }

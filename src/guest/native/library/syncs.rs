@@ -10,9 +10,9 @@ use crate::model::clock::ClockKind;
 use crate::model::scheduler::Wait;
 use crate::state::with;
 use crate::threads;
-use crate::wire::{ALL_FILES, FileRequest, Identity};
+use crate::wire::{ALL_FILES, FileRequest, Identity, Span, WHOLE_FILE};
 
-pub(crate) fn sync_file(descriptor: i32, has_only_data: bool) -> Result {
+pub(crate) fn sync_file(descriptor: i32, span: Span, has_only_data: bool) -> Result {
     if kernel::get_status_flags(descriptor)? & kernel::O_PATH != 0 {
         return Err(Errno::BADF);
     }
@@ -20,18 +20,37 @@ pub(crate) fn sync_file(descriptor: i32, has_only_data: bool) -> Result {
     let status = kernel::get_file_status(descriptor)?;
     match status.kind() {
         FileType::Regular | FileType::Folder => {
-            sync_and_check(descriptor, status.identity(), has_only_data)
+            sync_and_check(descriptor, status.identity(), span, has_only_data)
         }
         _ => Err(Errno::INVAL),
     }
 }
 
-/// The call makes nothing durable, and a crash can leave the pages that it writes in any case.
-pub(crate) fn sync_file_range(descriptor: i32, flags: u32) -> Result {
+/// The call takes no time, and makes nothing durable by itself (`man 2 sync_file_range`).
+pub(crate) fn sync_file_range(descriptor: i32, offset: u64, size: u64, flags: u32) -> Result {
+    const SYNC_FILE_RANGE_WRITE: u32 = 2;
+    const SYNC_FILE_RANGE_WAIT_AFTER: u32 = 4;
     const KNOWN_FLAGS: u32 = 7;
 
-    match kernel::get_file_status(descriptor)?.kind() {
-        _ if flags & !KNOWN_FLAGS != 0 => Err(Errno::INVAL),
+    let status = kernel::get_file_status(descriptor)?;
+    if flags & !KNOWN_FLAGS != 0 || offset + size > WHOLE_FILE[1] {
+        return Err(Errno::INVAL);
+    }
+
+    match status.kind() {
+        FileType::Regular if flags & SYNC_FILE_RANGE_WRITE != 0 => {
+            let end = if size == 0 {
+                WHOLE_FILE[1]
+            } else {
+                offset + size
+            };
+            request_file(FileRequest::WriteOut {
+                file: status.identity(),
+                span: [offset, end],
+                waits: flags & SYNC_FILE_RANGE_WAIT_AFTER != 0,
+            })?;
+            Ok(0)
+        }
         FileType::Regular | FileType::Folder | FileType::Disk => Ok(0),
         _ => Err(Errno::SPIPE),
     }
@@ -39,33 +58,34 @@ pub(crate) fn sync_file_range(descriptor: i32, flags: u32) -> Result {
 
 /// Reports errors as on Linux since 5.8 (`man 2 syncfs`).
 pub(crate) fn syncfs(descriptor: i32) -> Result {
-    sync_and_check(descriptor, ALL_FILES, false)
+    sync_and_check(descriptor, ALL_FILES, WHOLE_FILE, false)
 }
 
 /// Reports no errors.
 pub(crate) fn sync() -> Result {
-    wait_for_sync(ALL_FILES, false).map(|()| 0)
+    wait_for_sync(ALL_FILES, WHOLE_FILE, false).map(|()| 0)
 }
 
 /// Serves `msync`, for which the library knows no descriptor.
-pub(crate) fn sync_mapped_file(file: Identity) -> Result {
+pub(crate) fn sync_mapped_file(file: Identity, span: Span) -> Result {
     let since = with(|process| process.node.family.ended_syncs);
 
-    wait_for_sync(file, true)?;
+    wait_for_sync(file, span, true)?;
     check(file, since)
 }
 
-fn sync_and_check(descriptor: i32, file: Identity, has_only_data: bool) -> Result {
+fn sync_and_check(descriptor: i32, file: Identity, span: Span, has_only_data: bool) -> Result {
     let open_file = with(|process| process.find_open_file(descriptor))?;
-    wait_for_sync(file, has_only_data)?;
+    wait_for_sync(file, span, has_only_data)?;
 
     let ended = with(|process| process.node.family.ended_syncs);
     check(file, open_file.checked_syncs.replace(ended))
 }
 
-fn wait_for_sync(file: Identity, has_only_data: bool) -> Result<()> {
+fn wait_for_sync(file: Identity, span: Span, has_only_data: bool) -> Result<()> {
     let [sync, _] = request_file(FileRequest::BeginSync {
         file,
+        span,
         has_only_data,
     })?
     .values;

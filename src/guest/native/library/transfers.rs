@@ -5,6 +5,7 @@ use crate::kernel::{self, Errno, Result, SEEK_CUR, SEEK_SET};
 use crate::model::clock::MICROSECOND;
 use crate::model::output::OutputStream;
 use crate::model::scheduler::Interest;
+use crate::opening::{O_DSYNC, O_SYNC};
 use crate::pointer::{Buffers, Pointer};
 use crate::sockets::Socket;
 use crate::state::with;
@@ -76,7 +77,11 @@ pub(crate) fn pwritev2(descriptor: i32, bytes: &[u8], offset: i64, flags: i32) -
     let placement = files::Placement {
         offset: decode_offset(offset)?,
         appends: flags & RWF_APPEND != 0,
-        syncs: flags & (RWF_DSYNC | RWF_SYNC) != 0,
+        sync_flags: match (flags & RWF_SYNC, flags & RWF_DSYNC) {
+            (0, 0) => 0,
+            (0, _) => O_DSYNC,
+            _ => O_SYNC,
+        },
     };
     match (
         with(|process| process.find_kind(descriptor))?,

@@ -109,6 +109,9 @@ impl Server {
         let mut text = String::new();
         file.read_to_string(&mut text)?;
 
+        // After a crash, any unsynced page can be zeros.
+        text.truncate(text.find('\0').unwrap_or(text.len()));
+
         // A crash can cut the last line short, and a kill can leave it unsynced.
         text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
         file.set_len(text.len() as u64)?;

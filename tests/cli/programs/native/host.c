@@ -160,14 +160,6 @@ static void call_locally(void) {
     CHECK(usleep(1000) == 0 && write(own, "a", 1) == 1 && read(own, bytes, 1) == 1 && bytes[0] == 'b');
 }
 
-static void map_file(void) {
-    int file = open("mapped", O_RDWR | O_CREAT, 0600);
-    CHECK(ftruncate(file, 4096) == 0 && fsync(file) == 0);
-
-    char *page = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
-    printf("start %d\n", ++page[0]);
-}
-
 static void write_after_mapping(void) {
     char text[64] = "";
     int file = open("mapped", O_RDWR | O_CREAT, 0600);
@@ -281,7 +273,7 @@ static const struct {
 } BEHAVIOURS[] = {
     {"echo", echo},          {"tcp", use_tcp},         {"network", reach_real_listener},
     {"files", change_real_files}, {"serve", serve_locally}, {"call", call_locally},
-    {"map", map_file},       {"stop", wait_for_shutdown},
+    {"stop", wait_for_shutdown},
     {"unmap", write_after_mapping}, {"rename", rename_through_link},
     {"folders", watch_folders}, {"library", measure_library},
     {"epoll", share_short_buffer}, {"errors", make_bad_calls},

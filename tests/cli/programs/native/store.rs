@@ -38,6 +38,9 @@ fn serve(arguments: &[String]) -> io::Result<()> {
     let mut text = String::new();
     file.read_to_string(&mut text)?;
 
+    // After a crash, any unsynced page can be zeros. A single zero is a flipped bit.
+    text.truncate(text.find("\0\0").unwrap_or(text.len()));
+
     // A crash or a full disk can cut the last line short.
     text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
     file.set_len(text.len() as u64)?;

@@ -1,0 +1,231 @@
+//! Executes the programs of `tests/file_systems/README.md` on the model, and lists their crash states.
+
+use std::collections::BTreeSet;
+
+use crate::base::{Draw, Probability, SimDuration};
+use crate::guest::kernel::content::{Content, PAGE_BYTES, find_pages};
+use crate::guest::kernel::edits::ALL_PAGES;
+use crate::guest::kernel::file_system::{
+    DiskRules, FOLDER, File, FileId, FileSystem, FileSystemKind, Name, REGULAR, SyncScope, TICK,
+};
+
+pub(super) const ROOT: FileId = 1;
+
+pub(super) fn create_file_system(kind: FileSystemKind, torn: Probability) -> FileSystem {
+    let capacity = u64::MAX;
+    let mut files = FileSystem::new(DiskRules {
+        kind,
+        capacity,
+        torn,
+    });
+
+    files.files.insert(ROOT, File::new(FOLDER << 12));
+    files
+}
+
+/// The calls before `|` are durable.
+pub(super) fn prepare(program: &str, kind: FileSystemKind, torn: Probability) -> FileSystem {
+    let (durable, rest) = program.split_once('|').unwrap();
+    let mut files = create_file_system(kind, torn);
+
+    execute(&mut files, durable);
+    files.sync(SyncScope::All);
+    execute(&mut files, rest);
+    files
+}
+
+pub(super) fn execute(files: &mut FileSystem, calls: &str) {
+    for call in calls.split(';').filter(|call| !call.trim().is_empty()) {
+        // On the real file system, each write changes the time of its file.
+        files.now += TICK;
+        execute_call(files, &Vec::from_iter(call.split_whitespace()));
+    }
+}
+
+fn execute_call(files: &mut FileSystem, words: &[&str]) {
+    let number = |word: &str| word.parse::<u64>().unwrap();
+    let pages = |offset, count| find_pages(number(offset), number(count));
+
+    let name = find_name(files, words[1]);
+    let id = files.names.get(&name).copied().unwrap_or(ROOT);
+    let scope = |pages, has_only_data| SyncScope::File {
+        id,
+        pages,
+        has_only_data,
+    };
+
+    match *words {
+        [call @ ("create" | "mkdir"), _] => {
+            let id = ROOT + 1 + files.last_change;
+            let kind = if call == "mkdir" { FOLDER } else { REGULAR };
+
+            files.files.insert(id, File::new(kind << 12));
+            files.link(vec![(name, Some(id))]);
+        }
+        ["rename", _, to] => files.link(vec![(name, None), (find_name(files, to), Some(id))]),
+        ["link", _, to] => files.link(vec![(find_name(files, to), Some(id))]),
+        ["unlink" | "rmdir", _] => files.link(vec![(name, None)]),
+
+        ["write", _, offset, letter, count, ref way @ ..] => {
+            let bytes = letter.repeat(number(count) as usize).into();
+            match way {
+                ["direct"] => files.write_directly(id, number(offset), bytes),
+                _ => files.write(id, number(offset), bytes),
+            }
+
+            if let [way @ ("sync" | "dsync")] = way {
+                files.sync(scope(pages(offset, count), *way == "dsync"));
+            }
+        }
+        ["truncate", _, size] => files.resize(id, number(size)),
+        ["allocate", _, offset, count, ref keeps @ ..] => {
+            let end = number(offset) + number(count);
+            files.reserve(id, number(offset), number(count), !keeps.is_empty());
+
+            if keeps.is_empty() && end > files.files[&id].size {
+                files.resize(id, end);
+            }
+        }
+
+        ["close", _] => files.close(id),
+        ["fsync", _] => files.sync(scope(ALL_PAGES, false)),
+        ["fdatasync", _] => files.sync(scope(ALL_PAGES, true)),
+        ["msync", _, offset, count] => files.sync(scope(pages(offset, count), true)),
+        ["syncfs", _] => files.sync(SyncScope::All),
+        ["writeout", _, offset, count, ref starts @ ..] => {
+            files.write_out(id, pages(offset, count), starts.is_empty());
+        }
+
+        // The real file system is not asked about these.
+        ["fail", _] => drop(files.fail_sync(&files.begin_sync(scope(ALL_PAGES, false)))),
+        ["wait", seconds] => files.now += SimDuration::from_secs(number(seconds)),
+        _ => panic!("unknown call: {words:?}"),
+    }
+}
+
+fn find_name(files: &FileSystem, path: &str) -> Name {
+    match path.rsplit_once('/') {
+        Some((folder, name)) => (files.names[&find_name(files, folder)], name.into()),
+        None => (ROOT, path.into()),
+    }
+}
+
+/// Crashes a copy of `files` with each sequence of draws.
+pub(super) fn list_states(files: &FileSystem) -> BTreeSet<String> {
+    let mut states = BTreeSet::new();
+    let mut draws = AllDraws::default();
+
+    loop {
+        let mut copy = files.clone();
+        copy.crash(&mut draws);
+        states.insert(describe_state(&copy));
+
+        if !draws.advance() {
+            return states;
+        }
+    }
+}
+
+/// Walks through the tree of all draws, depth first.
+#[derive(Default)]
+struct AllDraws {
+    /// The result and the bound of each draw.
+    path: Vec<(u64, u64)>,
+    used: usize,
+}
+
+impl AllDraws {
+    /// Returns false after the last sequence.
+    fn advance(&mut self) -> bool {
+        self.used = 0;
+
+        while let Some((result, bound)) = self.path.pop() {
+            if result + 1 < bound {
+                self.path.push((result + 1, bound));
+                return true;
+            }
+        }
+        false
+    }
+}
+
+impl Draw for AllDraws {
+    fn next_u64(&mut self) -> u64 {
+        unreachable!("a crash draws only from few alternatives")
+    }
+
+    fn below(&mut self, bound: u64) -> u64 {
+        if self.used == self.path.len() {
+            self.path.push((0, bound));
+        }
+
+        self.used += 1;
+        self.path[self.used - 1].0
+    }
+
+    fn chance(&mut self, probability: Probability) -> bool {
+        let is_open = ![Probability::NEVER, Probability::ALWAYS].contains(&probability);
+        probability == Probability::ALWAYS || (is_open && self.below(2) == 0)
+    }
+}
+
+/// Returns a text such as `d/ f=100a3996_`: each run of equal bytes, with `_` for zeros.
+fn describe_state(files: &FileSystem) -> String {
+    let mut parts = Vec::new();
+    describe_folder(files, ROOT, "", &mut parts);
+
+    match parts.is_empty() {
+        true => "nothing".to_owned(),
+        false => parts.join(" "),
+    }
+}
+
+fn describe_folder(files: &FileSystem, folder: FileId, prefix: &str, parts: &mut Vec<String>) {
+    for ((_, name), id) in files.names.iter().filter(|(name, _)| name.0 == folder) {
+        let path = format!("{prefix}{}", name.escape_ascii());
+        let file = &files.files[id];
+
+        if file.mode >> 12 == FOLDER {
+            parts.push(format!("{path}/"));
+            describe_folder(files, *id, &format!("{path}/"), parts);
+        } else {
+            parts.push(format!("{path}={}", describe_content(&file.stored)));
+        }
+    }
+}
+
+fn describe_content(content: &Content) -> String {
+    let mut runs = Vec::new();
+
+    for offset in (0..content.size).step_by(PAGE_BYTES as usize) {
+        let size = PAGE_BYTES.min(content.size - offset) as usize;
+        match content.find_page(offset) {
+            Some(page) => add_runs(&page[..size], &mut runs),
+            None => add_run(0, size, &mut runs),
+        }
+    }
+
+    let describe = |(byte, count): (u8, usize)| match byte {
+        0 => format!("{count}_"),
+        _ => format!("{count}{}", byte as char),
+    };
+    runs.into_iter().map(describe).collect()
+}
+
+/// Halves the bytes until they are equal, because a loop over each is slow without optimisation.
+fn add_runs(bytes: &[u8], runs: &mut Vec<(u8, usize)>) {
+    if bytes[1..] == bytes[..bytes.len() - 1] {
+        return add_run(bytes[0], bytes.len(), runs);
+    }
+
+    let (first, second) = bytes.split_at(bytes.len() / 2);
+    add_runs(first, runs);
+    add_runs(second, runs);
+}
+
+fn add_run(byte: u8, count: usize, runs: &mut Vec<(u8, usize)>) {
+    match runs.last_mut() {
+        Some((last, total)) if *last == byte => *total += count,
+        _ => runs.push((byte, count)),
+    }
+}
