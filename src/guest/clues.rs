@@ -15,7 +15,7 @@ const FATAL_WORDS: [&str; 8] = [
     "panic",
     "panicked",
 ];
-const ERROR_WORDS: [&str; 5] = ["cannot", "failed", "failure", "invalid", "unable"];
+const ERROR_WORDS: [&str; 6] = ["bad", "cannot", "failed", "failure", "invalid", "unable"];
 /// As in `ValueError` and `IOException`.
 const ERROR_ENDINGS: [&str; 2] = ["error", "exception"];
 /// A shorter name occurs in a line by chance.
@@ -64,6 +64,11 @@ impl Severity {
             }
         };
 
+        // The simulator's own notes, such as of a missing file in `/sys`, are no words of the program.
+        if line.starts_with("atropos: ") || line.contains("] atropos: ") {
+            return Severity::Normal;
+        }
+
         let line = line.to_ascii_lowercase();
         split_words(&line).map(rank).max().unwrap_or_default()
     }
@@ -106,6 +111,14 @@ mod tests {
     fn only_whole_words_make_a_line_severe() {
         for (line, severity) in [
             ("Failing assertion: tail <= last", Severity::Fatal),
+            (
+                "Bad file format reading the append only file",
+                Severity::Error,
+            ),
+            (
+                "atropos: the program has tried to read `/sys/a`, which has failed",
+                Severity::Normal,
+            ),
             (
                 "thread 'main' panicked at src/main.rs:2:5:",
                 Severity::Fatal,
