@@ -72,8 +72,10 @@ test_redis() {
     has redis-server redis "redis-server python3-redis" || return 0
     local everysec='servers.processes=["redis-server --protected-mode no --appendonly yes --appendfsync everysec"]'
 
+    # A power cut during a sync can leave zeros at the end of the log, with which Redis does not start.
     sweep redis/single.toml "$seeds"
-    expect all "Redis with always is valid" "$valid"
+    expect some "Redis with always is valid" "$valid"
+    expect all "Redis with always loses nothing" "$valid\|\"failure_kind\":\"program/exit\""
 
     sweep redis/single.toml "$seeds" --set "$everysec"
     expect some "Redis with everysec loses writes when the host dies" "$lost"
