@@ -125,6 +125,8 @@ def confirm(disk: Disk, arguments: argparse.Namespace) -> bool:
                     shutil.copytree(mounted / "files", arguments.keep, symlinks=True)
             return True
 
+        print(f"execution {execution}: {tried} states so far", file=sys.stderr)
+
     print(f"the check has passed on {tried} states")
     return False
 

@@ -6,6 +6,7 @@ import itertools
 import multiprocessing
 import os
 import random
+import signal
 import struct
 import subprocess
 import time
@@ -148,6 +149,9 @@ class Disk:
 
 def isolate_mounts() -> None:
     """The mounts of this process stay invisible to others, and end with it."""
+    # As after Ctrl-C, the images are then removed.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
     call(libc.unshare(CLONE_NEWNS))
     call(libc.mount(None, b"/", None, MS_REC | MS_PRIVATE, None))
 
