@@ -146,6 +146,7 @@ impl File {
         }
 
         let edits = std::mem::take(&mut self.unsynced);
+        let durable_size = self.stored.size;
         let fates = draw_survivors(&mut self.stored, &edits, cut, draws);
         let size = self.stored.size;
 
@@ -172,6 +173,11 @@ impl File {
         let mut description = format!("{changes} of {all} of `{}`", self.path);
         if size != old_size {
             description += &format!(", which has {size} instead of {old_size} bytes");
+        } else if lost
+            .iter()
+            .any(|(.., end)| self.ends_with_new_zero(*end, durable_size))
+        {
+            description += ", which has zeros in place of new data";
         }
         (changes > 0).then_some(Loss {
             changes,
@@ -183,6 +189,15 @@ impl File {
                 .map(|at| SimTime::ZERO + at.since(start_of_run))
                 .collect(),
         })
+    }
+
+    /// True if the byte before `end` has survived as a zero, behind the former end of the file.
+    fn ends_with_new_zero(&self, end: u64, durable_size: u64) -> bool {
+        let last = end - 1;
+        let page = self.stored.find_page(last - last % PAGE_BYTES);
+
+        (durable_size..self.stored.size).contains(&last)
+            && page.is_none_or(|page| page[(last % PAGE_BYTES) as usize] == 0)
     }
 
     /// Names the lost bytes, and the call that would have kept them.

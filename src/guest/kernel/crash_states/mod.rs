@@ -13,7 +13,7 @@ mod recorded;
 use programs::{ROOT, create_file_system, execute, list_states, prepare};
 
 use super::file_system::{FileSystem, FileSystemKind, SyncScope, TICK};
-use crate::base::{Probability, SimDuration};
+use crate::base::{Probability, RandomStream, RandomStreamId, Seed, SimDuration};
 
 /// The source, the calls, and the states. The calls before `|` are durable. In a state, a run of equal
 /// bytes is one character, and a zero is `_`.
@@ -125,6 +125,20 @@ fn write_within_a_tick_gives_fsync_no_reason_to_commit() {
 
         assert_eq!(list_short_states(&files), expected);
     }
+}
+
+#[test]
+fn loss_says_that_an_append_has_left_zeros() {
+    let program = "create f; write f 0 a 1 | write f 1 b 1; fsync .";
+    let files = prepare(program, FileSystemKind::Ext4, Probability::NEVER);
+
+    let crash = |seed| {
+        files
+            .clone()
+            .crash(&mut RandomStream::new(Seed(seed), RandomStreamId::Swarm(0)))
+    };
+    let loss = (0..20).flat_map(crash).next().unwrap();
+    assert!(loss.description.contains("zeros in place of new data"));
 }
 
 #[test]
