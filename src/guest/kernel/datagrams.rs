@@ -14,7 +14,8 @@ use super::segment::{
 use super::socket_table::{Row, State};
 use crate::guest::wire::events::{END_OF_INPUT, ERROR, HANGUP, READABLE, WRITABLE};
 use crate::guest::wire::{
-    Errno, Protocol, Reply, SocketAddress, SocketId, SocketRequest, SocketState,
+    Arrival, Errno, Protocol, QueuedBytes, Reply, SocketAddress, SocketId, SocketRequest,
+    SocketState,
 };
 
 const MAX_DATAGRAM_BYTES: usize = 65_507;
@@ -139,31 +140,46 @@ impl DatagramSockets {
     pub(super) fn execute(&mut self, id: SocketId, request: SocketRequest) -> Result<Reply, Errno> {
         let own = self.address;
         let socket = self.get(id);
-        let mut reply = Reply::default();
 
-        match request {
-            SocketRequest::Bind { address } => self.bind(id, address)?,
+        Ok(match request {
+            SocketRequest::Bind { address, reply } => {
+                self.bind(id, address)?;
+                reply.done()
+            }
             SocketRequest::Listen { .. } | SocketRequest::Accept { .. } => {
                 return Err(Errno::OPNOTSUPP);
             }
-            SocketRequest::Connect { address } => {
+            SocketRequest::Connect { address, reply } => {
                 let (peer, _) = find_route(own, address)?;
                 self.bind_if_needed(id)?;
                 self.get(id).peer = Some(peer);
+                reply.done()
             }
-            SocketRequest::Disconnect {} => socket.peer = None,
-            SocketRequest::ReadAddress { of_peer: true } => {
-                reply.values[1] = socket.peer.ok_or(Errno::NOTCONN)?.pack();
+            SocketRequest::Disconnect { reply } => {
+                socket.peer = None;
+                reply.done()
             }
-            SocketRequest::ReadAddress { of_peer: false } => {
-                reply.values[1] = socket.find_source(own, socket.peer).pack();
+            SocketRequest::ReadAddress { of_peer, reply } => reply.with(match of_peer {
+                true => socket.peer.ok_or(Errno::NOTCONN)?,
+                false => socket.find_source(own, socket.peer),
+            }),
+            SocketRequest::SendBytes {
+                bytes,
+                receiver,
+                reply,
+            } => {
+                self.send(id, receiver, &bytes)?;
+                reply.with(bytes.len())
             }
-            SocketRequest::Send { bytes } => self.send(id, None, &bytes)?,
-            SocketRequest::SendTo { bytes, address } => self.send(id, Some(address), &bytes)?,
-            SocketRequest::Receive { limit, peeks } => reply = socket.take(limit, peeks)?,
+            SocketRequest::Receive {
+                limit,
+                peeks,
+                reply,
+            } => reply.with(socket.take(limit, peeks)?),
             SocketRequest::Shutdown {
                 ends_input,
                 ends_output,
+                reply,
             } => {
                 socket.ends_input |= ends_input;
                 socket.ends_output |= ends_output;
@@ -171,25 +187,26 @@ impl DatagramSockets {
                 let peer = socket.peer;
                 self.wake(id);
                 peer.ok_or(Errno::NOTCONN)?;
+                reply.done()
             }
-            SocketRequest::SetOption { level, name, value } => {
+            SocketRequest::SetOption {
+                level,
+                name,
+                value,
+                reply,
+            } => {
                 socket.options.set((level, name), value)?;
+                reply.done()
             }
-            SocketRequest::GetOption { level, name } => {
-                reply.bytes = match (level, name) {
-                    options::ERROR => options::encode_error(socket.error.take()),
-                    other => socket.options.get(other)?,
-                };
-            }
-            SocketRequest::CountBytes {} => {
-                reply.values[0] = socket
-                    .queue
-                    .front()
-                    .map_or(0, |(_, bytes)| bytes.len() as u64);
-            }
-        }
-
-        Ok(reply)
+            SocketRequest::GetOption { level, name, reply } => reply.with(match (level, name) {
+                options::ERROR => options::encode_error(socket.error.take()),
+                other => socket.options.get(other)?,
+            }),
+            SocketRequest::CountBytes { reply } => reply.with(QueuedBytes {
+                unread: socket.queue.front().map_or(0, |(_, bytes)| bytes.len()),
+                unacknowledged: 0,
+            }),
+        })
     }
 
     /// `segment` is a datagram, or the answer to one. Returns the socket that has got a datagram.
@@ -357,21 +374,22 @@ impl DatagramSocket {
     }
 
     /// An error precedes the datagrams.
-    fn take(&mut self, limit: usize, peeks: bool) -> Result<Reply, Errno> {
+    fn take(&mut self, limit: usize, peeks: bool) -> Result<Arrival, Errno> {
         self.error.take().map_or(Ok(()), Err)?;
 
         let Some((sender, bytes)) = self.queue.front() else {
-            return self.ends_input.then(Reply::default).ok_or(Errno::AGAIN);
+            return self.ends_input.then(Arrival::default).ok_or(Errno::AGAIN);
         };
-        let reply = Reply {
-            values: [bytes.len() as u64, sender.pack()],
-            ..Reply::with_bytes(bytes[..limit.min(bytes.len())].to_vec())
+        let arrival = Arrival {
+            bytes: bytes[..limit.min(bytes.len())].to_vec(),
+            whole_size: bytes.len(),
+            sender: *sender,
         };
 
         if !peeks {
             self.charged_bytes -= bytes.len() + OVERHEAD_BYTES;
             self.queue.pop_front();
         }
-        Ok(reply)
+        Ok(arrival)
     }
 }

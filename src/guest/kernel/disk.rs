@@ -19,7 +19,8 @@ use super::{Caller, ProgramIndex};
 use crate::base::SimTime;
 use crate::guest::scratch::remove_folder;
 use crate::guest::wire::{
-    ALL_FILES, Entry, Errno, FileRequest, Identity, MEMORY_DEVICE, OWN_DEVICE, Reply, Span,
+    ALL_FILES, DiskSpace, Entry, Errno, FileDescription, FileRequest, Identity, MEMORY_DEVICE,
+    OWN_DEVICE, Reply, Span,
 };
 
 pub(super) const MODE_OF_FOLDER: u32 = FOLDER << 12 | 0o755;
@@ -107,35 +108,48 @@ impl Disk {
         {
             bytes.truncate(self.find_room(id, *offset, bytes.len() as u64)? as usize);
         }
-        let mut reply = folder.execute(&request);
+        folder.follow(&request);
 
         // No file has the id 0.
         let find_id = |file| folder.find(file).unwrap_or(0);
-        match request {
-            FileRequest::CheckWritable { file, needs_space } => {
-                reply.values[0] = self.check_writable(file, needs_space, folder)?;
-            }
+        Ok(match request {
+            FileRequest::CheckWritable {
+                file,
+                needs_space,
+                reply,
+            } => reply.with(self.check_writable(file, needs_space, folder)?),
             FileRequest::Link {
                 entries,
                 is_new_file,
-            } => self.link(entries, is_new_file, folder),
+                reply,
+            } => {
+                self.link(entries, is_new_file, folder);
+                reply.done()
+            }
             FileRequest::Write {
                 file,
                 offset,
                 bytes,
                 is_direct,
-            } => self.write(find_id(file), offset, bytes, is_direct),
-            FileRequest::Resize { file, size } => {
+                reply,
+            } => {
+                let size = bytes.len();
+                self.write(find_id(file), offset, bytes, is_direct);
+                reply.with(size)
+            }
+            FileRequest::Resize { file, size, reply } => {
                 if let Some(mapped) = self.mappings.find(find_id(file)) {
                     mapped.known.resize(size);
                 }
                 self.files.resize(find_id(file), size);
+                reply.done()
             }
             FileRequest::Reserve {
                 file,
                 offset,
                 size,
                 keeps_size,
+                reply,
             } => {
                 if let Some(id) = self.find_with_blocks(file, folder) {
                     if self.find_room(id, offset, size)? < size {
@@ -143,54 +157,65 @@ impl Disk {
                     }
                     self.files.reserve(id, offset, size, keeps_size);
                 }
+                reply.done()
             }
-            FileRequest::WriteOut { file, span, waits } => {
+            FileRequest::WriteOut {
+                file,
+                span,
+                waits,
+                reply,
+            } => {
                 let (id, pages) = (find_id(file), find_pages_of(span));
                 self.follow_mapping(id, &pages);
                 self.files.write_out(id, pages, waits);
+                reply.done()
             }
-            FileRequest::CloseEmptied { file } => self.files.close(find_id(file)),
-            FileRequest::ChangeInode { file, .. } => self.files.change_inode(find_id(file)),
-            FileRequest::KeepMappings { files } => {
+            FileRequest::CloseEmptied { file, reply } => {
+                self.files.close(find_id(file));
+                reply.done()
+            }
+            FileRequest::ChangeInode { file, reply, .. } => {
+                self.files.change_inode(find_id(file));
+                reply.done()
+            }
+            FileRequest::KeepMappings { files, reply } => {
                 let files = files.into_iter().filter_map(|one| self.find(one, folder));
                 let kept = self.keep_mappings(caller, files.collect(), folder);
                 kept.map_err(|_| Errno::IO)?;
+                reply.done()
             }
             FileRequest::BeginSync {
                 file,
                 span,
                 has_only_data,
+                reply,
             } => {
                 let scope = match self.find(file, folder) {
                     None if file == ALL_FILES => SyncScope::All,
-                    None => return Ok(reply),
+                    None => return Ok(reply.with(0)),
                     Some(id) => SyncScope::File {
                         id,
                         pages: find_pages_of(span),
                         has_only_data,
                     },
                 };
-                reply.values[0] = self.begin_sync(program, scope);
+                reply.with(self.begin_sync(program, scope))
             }
-            FileRequest::CheckSync { file, since } => {
+            FileRequest::CheckSync { file, since, reply } => {
                 let id = (file != ALL_FILES).then(|| find_id(file));
                 self.syncs.check(id, since)?;
+                reply.done()
             }
-            FileRequest::MeasureSpace {} => {
-                // As on ext4, even an empty disk is not all free.
-                let capacity = self.files.rules.capacity;
-                let free = capacity.min(self.count_free_blocks() * PAGE_BYTES);
-                reply.values = [capacity + self.roots.len() as u64 * PAGE_BYTES, free];
-            }
-            FileRequest::Describe { file, .. } => {
-                // A search for the holes that a mapping has filled would make each `stat` slow.
-                let id = self.find(file, folder);
-                let id = id.filter(|id| self.mappings.find(*id).is_none());
-                reply.values[0] = id.map_or(0, |id| self.files.files[&id].count_holes());
-            }
-        }
-
-        Ok(reply)
+            FileRequest::MeasureSpace { reply } => reply.with(self.measure_space()),
+            FileRequest::Describe {
+                file,
+                is_regular,
+                reply,
+            } => reply.with(FileDescription {
+                inode: folder.describe(file, is_regular),
+                holes: self.count_holes(file, folder),
+            }),
+        })
     }
 
     /// The library reports no `close`. So the disk learns only on demand which removed files have ended.
@@ -202,7 +227,7 @@ impl Disk {
             FileRequest::Write { bytes, .. } => bytes.len() as u64,
             FileRequest::Reserve { size, .. } => *size,
             FileRequest::CheckWritable { .. } => 0,
-            FileRequest::MeasureSpace {} => u64::MAX,
+            FileRequest::MeasureSpace { .. } => u64::MAX,
             FileRequest::Link { .. } => return self.files.removed.len() > MAX_UNCHECKED,
             _ => return false,
         };
@@ -304,6 +329,23 @@ impl Disk {
     fn find_with_blocks(&self, file: Identity, folder: &OwnFolder) -> Option<FileId> {
         let id = folder.find(file)?;
         (self.files.files.contains_key(&id) || self.files.removed.contains_key(&id)).then_some(id)
+    }
+
+    /// As on ext4, even an empty disk is not all free.
+    fn measure_space(&self) -> DiskSpace {
+        let capacity = self.files.rules.capacity;
+
+        DiskSpace {
+            total_bytes: capacity + self.roots.len() as u64 * PAGE_BYTES,
+            free_bytes: capacity.min(self.count_free_blocks() * PAGE_BYTES),
+        }
+    }
+
+    /// A search for the holes that a mapping has filled would make each `stat` slow.
+    fn count_holes(&mut self, file: Identity, folder: &OwnFolder) -> u64 {
+        let id = self.find(file, folder);
+        let id = id.filter(|id| self.mappings.find(*id).is_none());
+        id.map_or(0, |id| self.files.files[&id].count_holes())
     }
 
     /// Returns the device of the file.

@@ -9,7 +9,9 @@ use super::file_system::FileId;
 use super::real_files::identify;
 use crate::guest::START_OF_RUN_NS;
 use crate::guest::scratch::ScratchFolder;
-use crate::guest::wire::{self, FileRequest, Identity, Inode, OTHER_DEVICE, Reply, SAME_TIME};
+use crate::guest::wire::{
+    DiskSpace, FileDescription, FileRequest, Identity, Inode, OTHER_DEVICE, Reply, SAME_TIME,
+};
 
 /// The working folder of a host.
 pub(in crate::guest) const DATA: &str = "data";
@@ -44,19 +46,52 @@ impl OwnFolder {
         self.scratch.path()
     }
 
-    /// Follows the inodes and times. Returns the reply, as far as no disk has another one.
-    pub(super) fn execute(&mut self, request: &FileRequest) -> Reply {
+    /// Answers for a node without a disk.
+    pub(super) fn execute(&mut self, request: FileRequest) -> Reply {
+        self.follow(&request);
+
+        match request {
+            FileRequest::Describe {
+                file,
+                is_regular,
+                reply,
+            } => reply.with(FileDescription {
+                inode: self.describe(file, is_regular),
+                holes: 0,
+            }),
+            FileRequest::Write { bytes, reply, .. } => reply.with(bytes.len()),
+            FileRequest::MeasureSpace { reply } => reply.with(DiskSpace {
+                total_bytes: SPACE,
+                free_bytes: SPACE,
+            }),
+            FileRequest::CheckWritable { reply, .. } | FileRequest::BeginSync { reply, .. } => {
+                reply.with(0)
+            }
+            FileRequest::Link { reply, .. }
+            | FileRequest::Resize { reply, .. }
+            | FileRequest::Reserve { reply, .. }
+            | FileRequest::WriteOut { reply, .. }
+            | FileRequest::CloseEmptied { reply, .. }
+            | FileRequest::ChangeInode { reply, .. }
+            | FileRequest::KeepMappings { reply, .. }
+            | FileRequest::CheckSync { reply, .. } => reply.done(),
+        }
+    }
+
+    /// Returns `None` for a regular file that the node has not changed.
+    pub(super) fn describe(&mut self, file: Identity, is_regular: bool) -> Option<Inode> {
+        (self.find(file).is_some() || !is_regular).then(|| *self.get(file))
+    }
+
+    /// Changes the inodes and their times.
+    pub(super) fn follow(&mut self, request: &FileRequest) {
         let now = self.wall_ns;
 
         match request {
-            FileRequest::Describe { file, is_regular } => {
-                if self.find(*file).is_some() || !is_regular {
-                    return Reply::with_bytes(wire::encode(self.get(*file)));
-                }
-            }
             FileRequest::Link {
                 entries,
                 is_new_file,
+                ..
             } => {
                 for entry in entries {
                     let device = self.modify(entry.folder).device;
@@ -69,19 +104,15 @@ impl OwnFolder {
                     }
                 }
             }
-            FileRequest::Write { file, bytes, .. } => {
-                self.modify(*file);
-                return Reply::with_values([bytes.len() as u64, 0]);
-            }
-            FileRequest::Resize { file, .. } => {
+            FileRequest::Write { file, .. } | FileRequest::Resize { file, .. } => {
                 self.modify(*file);
             }
-            FileRequest::KeepMappings { files } => {
+            FileRequest::KeepMappings { files, .. } => {
                 for file in files {
                     self.modify(*file);
                 }
             }
-            FileRequest::ChangeInode { file, times } => {
+            FileRequest::ChangeInode { file, times, .. } => {
                 let inode = self.get(*file);
                 inode.changed = now;
 
@@ -94,16 +125,15 @@ impl OwnFolder {
                     }
                 }
             }
-            FileRequest::MeasureSpace {} => return Reply::with_values([SPACE; 2]),
-            FileRequest::CheckWritable { .. }
+            FileRequest::Describe { .. }
+            | FileRequest::MeasureSpace { .. }
+            | FileRequest::CheckWritable { .. }
             | FileRequest::Reserve { .. }
             | FileRequest::WriteOut { .. }
             | FileRequest::CloseEmptied { .. }
             | FileRequest::BeginSync { .. }
             | FileRequest::CheckSync { .. } => {}
         }
-
-        Reply::default()
     }
 
     pub(super) fn find(&self, file: Identity) -> Option<FileId> {

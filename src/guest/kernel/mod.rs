@@ -78,7 +78,10 @@ use super::Inspection;
 #[cfg(unix)]
 use super::native::inspect_other_program;
 use super::wire::image::Image;
-use super::wire::{self, Errno, FileRequest, Reply, Request, Slot, SocketId, SocketState};
+use super::wire::{
+    self, Errno, FileRequest, HostRequest, InspectedExecutable, News, Reply, Request, Slot,
+    SocketId, SocketState,
+};
 use crate::base::SimTime;
 
 /// The position of a program among those of its host.
@@ -146,9 +149,9 @@ impl KernelLink {
         if kernel.has_news(self.program) {
             kernel.uninformed.remove(&self.program);
 
-            let news = Reply {
+            let news = News {
                 has_foreign_changes: kernel.with_foreign_changes.remove(&self.program),
-                ..Reply::default()
+                ..News::default()
             };
             let taker = kernel.takers.get(&self.program).copied().unwrap_or(0);
             let news = kernel.add_news(self.program, taker, news);
@@ -173,14 +176,9 @@ impl KernelLink {
         };
 
         let mut kernel = self.kernel.borrow_mut();
-        let result = kernel.execute(self.program, process, request);
-        let reply = result.unwrap_or_else(|Errno(error)| Reply {
-            error,
-            ..Reply::default()
-        });
-
-        let reply = kernel.add_news(self.program, process, reply);
-        wire::append_line(wire::REPLY, &reply, lines);
+        let result = kernel.execute((self.program, process), request);
+        let news = kernel.add_news(self.program, process, News::default());
+        wire::append_reply(&news, &result, lines);
         true
     }
 }
@@ -352,20 +350,23 @@ impl Kernel {
             sockets.insert(socket, SocketState::default());
         }
 
-        let result = self.execute(program, process, request);
+        let result = self.execute((program, process), request);
         assert!(result.is_ok(), "the last reply has promised a success");
     }
 
-    fn execute(
-        &mut self,
-        program: ProgramIndex,
-        process: Slot,
-        request: Request,
-    ) -> Result<Reply, Errno> {
-        let caller = (program, process);
-        let mut reply = Reply::default();
+    fn execute(&mut self, caller: Caller, request: Request) -> Result<Reply, Errno> {
+        match request {
+            Request::Host { request } => self.execute_for_host(caller, request),
+            Request::File { request } => self.execute_for_file(caller, request),
+            Request::Socket { socket, request } => {
+                let sockets = &mut self.devices.as_mut().ok_or(Errno::BADF)?.sockets;
+                let reply = sockets.execute(socket, request, self.steady)?;
 
-        match &request {
+                if let Some(accepted) = sockets.accepted.take() {
+                    self.hold_socket(caller, accepted);
+                }
+                Ok(reply)
+            }
             Request::Memory {
                 caller: id,
                 request,
@@ -373,153 +374,212 @@ impl Kernel {
                 let seconds = self.folder.wall_ns / 1_000_000_000;
                 let origin = Origin {
                     caller,
-                    id: *id,
+                    id,
                     seconds,
                 };
-                return self.shared_memory.execute(origin, request);
+                self.shared_memory.execute(origin, request)
             }
-            Request::InspectExecutable { path } => {
-                let answer = match inspect_other_program(real_files::convert_name(path)) {
-                    Ok(image) => (Vec::new(), image),
-                    Err(why) => (why.into_bytes(), Image::default()),
-                };
-                return Ok(Reply::with_bytes(wire::encode(&answer)));
-            }
-            Request::Load { path } => {
-                let path = real_files::convert_name(path);
-                if !path.starts_with(self.folder.path()) {
-                    Inspection::report_load(path);
-                }
-            }
-            Request::Introduce { process } => self.processes.introduce(program, *process),
-            Request::AwaitLock { waiter, owner } => self.processes.await_lock(*waiter, *owner)?,
-            Request::Fork { child } => self.shared_memory.inherit(caller, (program, *child)),
-            Request::EndProcess { process, real_id } => {
-                self.processes.end(*real_id);
-                self.shared_memory
-                    .end_processes(|one| one == (program, *process));
-            }
-            _ => {}
         }
+    }
 
-        let Some(devices) = &mut self.devices else {
-            if let Request::File { request } = request {
-                reply = self.folder.execute(&request);
-            }
-            return Ok(reply);
-        };
-
-        let mut new_socket = None;
-        match request {
-            Request::File { request } => {
-                let output = &mut devices.sdk_output;
-                let new_output = output.follow(caller, &request, &self.folder, self.steady);
-                let is_new = matches!(
-                    request,
-                    FileRequest::Link {
-                        is_new_file: true,
-                        ..
-                    }
-                );
-
-                if devices.disk.depends_on_removed_files(&request) {
-                    let processes = self.processes.list_all_real_ids();
-                    let open = real_files::list_open_files(processes, self.folder.path());
-                    devices.disk.keep_removed_files(&open, &self.folder);
-                }
-                reply = devices.disk.execute(caller, request, &mut self.folder)?;
-
-                if let Some(entry) = new_output {
-                    output.adopt(caller, &entry, &self.folder, is_new);
-                }
-            }
-            Request::Socket { socket, request } => {
-                let accepts = matches!(request, wire::SocketRequest::Accept { .. });
-                reply = devices.sockets.execute(socket, request, self.steady)?;
-                new_socket = accepts.then_some(reply.values[0]);
-            }
-            Request::OpenSocket {
+    fn execute_for_host(
+        &mut self,
+        caller @ (program, slot): Caller,
+        request: HostRequest,
+    ) -> Result<Reply, Errno> {
+        Ok(match request {
+            HostRequest::OpenSocket {
                 inode,
                 protocol,
                 is_ipv6,
+                reply,
             } => {
-                new_socket = Some(devices.sockets.open(inode, protocol, is_ipv6));
-            }
-            Request::FindSocket { inode, was_passed } => {
-                let socket = devices.sockets.find(inode)?;
-                let place = self.passed.iter().position(|passed| passed.id == socket);
+                let devices = self.devices.as_mut().ok_or(Errno::AFNOSUPPORT)?;
+                let socket = devices.sockets.open(inode, protocol, is_ipv6);
 
+                self.hold_socket(caller, socket);
+                reply.with(socket)
+            }
+            HostRequest::FindSocket {
+                inode,
+                was_passed,
+                reply,
+            } => {
+                let devices = self.devices.as_ref().ok_or(Errno::NOTSOCK)?;
+                let socket = devices.sockets.find(inode)?;
+
+                let place = self.passed.iter().position(|passed| passed.id == socket);
                 if let Some(place) = place.filter(|_| was_passed) {
                     self.passed.remove(place);
                 }
-                new_socket = Some(socket);
+
+                self.hold_socket(caller, socket);
+                reply.with(socket)
             }
-            Request::PassSocket { socket, inode } => self.passed.push(PassedSocket {
-                id: socket,
+            HostRequest::PassSocket {
+                socket,
                 inode,
-                sender: program,
-            }),
-            Request::KeepSockets { sockets } => self.keep_sockets(caller, &sockets),
-            Request::Fork { child } => {
-                let sockets = self.holders.get(&caller).cloned().unwrap_or_default();
-                self.holders.insert((program, child), sockets);
-                devices.disk.mappings.inherit(caller, (program, child));
+                reply,
+            } => {
+                self.passed.push(PassedSocket {
+                    id: socket,
+                    inode,
+                    sender: program,
+                });
+                reply.done()
             }
-            Request::ListNeighbours {} => {
-                reply.bytes = wire::encode(&self.processes.list_neighbours(program));
+            HostRequest::KeepSockets { sockets, reply } => {
+                self.keep_sockets(caller, &sockets);
+                reply.done()
             }
-            Request::ListSockets {
+            HostRequest::Fork { child, reply } => {
+                self.inherit(caller, (program, child));
+                reply.done()
+            }
+            HostRequest::Introduce { process, reply } => {
+                self.processes.introduce(program, process);
+                reply.done()
+            }
+            HostRequest::ListNeighbours { reply } => {
+                reply.with(self.processes.list_neighbours(program))
+            }
+            HostRequest::ListSockets {
                 device,
                 protocol,
                 is_ipv6,
+                reply,
             } => {
-                let rows = devices.sockets.list_rows(protocol, is_ipv6);
-                let hide = |inode| self.folder.find_number([device, inode]);
-                reply.bytes = socket_table::format_table(&rows, is_ipv6, hide).into();
+                let table = self.devices.as_ref().map(|devices| {
+                    let rows = devices.sockets.list_rows(protocol, is_ipv6);
+                    let hide = |inode| self.folder.find_number([device, inode]);
+                    socket_table::format_table(&rows, is_ipv6, hide)
+                });
+                reply.with(table.unwrap_or_default().into())
             }
-            Request::Signal { target, signal } => {
-                self.uninformed
-                    .insert(self.processes.send(program, target, signal)?);
+            HostRequest::SendSignal {
+                target,
+                signal,
+                reply,
+            } => {
+                let receiver = self.processes.send(program, target, signal)?;
+                self.inform(receiver);
+                reply.done()
             }
-            Request::EndProcess { process, .. } => {
-                devices.disk.end_processes(|one| one == (program, process));
-                devices.sdk_output.end_process((program, process));
-                let ports = devices.sockets.list_listening_ports();
-
-                self.keep_sockets((program, process), &[]);
-                self.holders.remove(&(program, process));
-                if let Some(devices) = &mut self.devices {
-                    devices.sockets.note_end_of_process(&ports);
+            HostRequest::EndProcess {
+                process,
+                real_id,
+                reply,
+            } => {
+                self.end_process((program, process), real_id);
+                reply.done()
+            }
+            HostRequest::InspectExecutable { path, reply } => {
+                let (refusal, image) = match inspect_other_program(real_files::convert_name(&path))
+                {
+                    Ok(image) => (Vec::new(), image),
+                    Err(why) => (why.into_bytes(), Image::default()),
+                };
+                reply.with(InspectedExecutable { refusal, image })
+            }
+            HostRequest::Load { path, reply } => {
+                let path = real_files::convert_name(&path);
+                if !path.starts_with(self.folder.path()) {
+                    Inspection::report_load(path);
                 }
+                reply.done()
             }
-            Request::SearchMemory { real_id } => {
-                devices.sdk_output.search_ending_process(program, real_id);
+            HostRequest::AwaitLock {
+                waiter,
+                owner,
+                reply,
+            } => {
+                self.processes.await_lock(waiter, owner)?;
+                reply.done()
             }
-            Request::TakeTurns {} => drop(self.takers.insert(program, process)),
-            Request::WakeHost {} => self.wake_other_programs(program),
-            Request::Memory { .. }
-            | Request::InspectExecutable { .. }
-            | Request::Load { .. }
-            | Request::Introduce { .. }
-            | Request::AwaitLock { .. }
-            | Request::Refresh {} => {}
-        }
+            HostRequest::TakeTurns { reply } => {
+                self.takers.insert(program, slot);
+                reply.done()
+            }
+            HostRequest::Refresh { reply } => reply.done(),
+            HostRequest::SearchMemory { real_id, reply } => {
+                if let Some(devices) = &mut self.devices {
+                    devices.sdk_output.search_ending_process(program, real_id);
+                }
+                reply.done()
+            }
+            HostRequest::WakeHost { reply } => {
+                self.wake_other_programs(program);
+                reply.done()
+            }
+        })
+    }
 
-        // No real state equals the default, so the reply has that of the new socket.
-        if let Some(socket) = new_socket {
-            reply.values[0] = socket;
-            self.holders
-                .entry(caller)
-                .or_default()
-                .insert(socket, SocketState::default());
+    fn execute_for_file(&mut self, caller: Caller, request: FileRequest) -> Result<Reply, Errno> {
+        let Some(devices) = &mut self.devices else {
+            return Ok(self.folder.execute(request));
+        };
+
+        let output = &mut devices.sdk_output;
+        let new_output = output.follow(caller, &request, &self.folder, self.steady);
+        let is_new = matches!(
+            request,
+            FileRequest::Link {
+                is_new_file: true,
+                ..
+            }
+        );
+
+        if devices.disk.depends_on_removed_files(&request) {
+            let processes = self.processes.list_all_real_ids();
+            let open = real_files::list_open_files(processes, self.folder.path());
+            devices.disk.keep_removed_files(&open, &self.folder);
+        }
+        let reply = devices.disk.execute(caller, request, &mut self.folder)?;
+
+        if let Some(entry) = new_output {
+            output.adopt(caller, &entry, &self.folder, is_new);
         }
         Ok(reply)
     }
 
-    fn add_news(&mut self, program: ProgramIndex, process: Slot, mut reply: Reply) -> Reply {
+    fn inherit(&mut self, parent: Caller, child: Caller) {
+        self.shared_memory.inherit(parent, child);
+
+        if let Some(devices) = &mut self.devices {
+            let sockets = self.holders.get(&parent).cloned().unwrap_or_default();
+            self.holders.insert(child, sockets);
+            devices.disk.mappings.inherit(parent, child);
+        }
+    }
+
+    fn end_process(&mut self, process: Caller, real_id: u32) {
+        self.processes.end(real_id);
+        self.shared_memory.end_processes(|one| one == process);
+
+        let Some(devices) = &mut self.devices else {
+            return;
+        };
+        devices.disk.end_processes(|one| one == process);
+        devices.sdk_output.end_process(process);
+        let ports = devices.sockets.list_listening_ports();
+
+        self.keep_sockets(process, &[]);
+        self.holders.remove(&process);
+        if let Some(devices) = &mut self.devices {
+            devices.sockets.note_end_of_process(&ports);
+        }
+    }
+
+    /// No real state equals the default, so the next news have that of the socket.
+    fn hold_socket(&mut self, process: Caller, socket: SocketId) {
+        let held = self.holders.entry(process).or_default();
+        held.insert(socket, SocketState::default());
+    }
+
+    fn add_news(&mut self, program: ProgramIndex, process: Slot, mut news: News) -> News {
         self.collect_woken_sockets();
         let Some(devices) = &self.devices else {
-            return reply;
+            return news;
         };
 
         let caller = (program, process);
@@ -533,25 +593,25 @@ impl Kernel {
 
             if state != *known {
                 *known = state;
-                reply.states.push(state);
-                reply.previews.extend(devices.sockets.preview(*socket));
+                news.states.push(state);
+                news.previews.extend(devices.sockets.preview(*socket));
             }
         }
         self.holders.insert(caller, own);
 
         self.with_woken_sockets.retain(|&(own, slot)| {
             if own == program && slot != process {
-                reply.uninformed.push(slot);
+                news.uninformed.push(slot);
             }
             own != program
         });
 
-        reply.signals = self.processes.take_signals(program);
-        reply.ended_syncs = devices.disk.syncs.ended;
-        reply.has_failed_syncs = devices.disk.syncs.has_failures();
-        reply.spare_pages = devices.disk.count_free_blocks();
-        reply.next_stop = self.next_stop.map_or(0, SimTime::as_ns);
-        reply
+        news.signals = self.processes.take_signals(program);
+        news.ended_syncs = devices.disk.syncs.ended;
+        news.has_failed_syncs = devices.disk.syncs.has_failures();
+        news.spare_pages = devices.disk.count_free_blocks();
+        news.next_stop = self.next_stop.map_or(0, SimTime::as_ns);
+        news
     }
 
     fn keep_sockets(&mut self, process: Caller, kept: &[SocketId]) {

@@ -99,7 +99,7 @@ impl SdkOutput {
             FileRequest::CheckWritable { file, .. } if is_output(*file) => {
                 self.writers.entry(caller).or_default();
             }
-            FileRequest::KeepMappings { files } if files.iter().copied().any(is_output) => {
+            FileRequest::KeepMappings { files, .. } if files.iter().copied().any(is_output) => {
                 self.unread.insert(UnreadOutput::Bypassed);
             }
             FileRequest::Link { entries, .. } => {

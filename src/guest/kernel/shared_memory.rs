@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::Caller;
 use crate::guest::wire::{
-    self, Errno, MEMORY_BYTES, MemoryRequest, Reply, SEGMENT_FOLDER, SYSTEM_FOLDER, SharedSegment,
+    Errno, MEMORY_BYTES, MemoryRequest, Reply, SEGMENT_FOLDER, SYSTEM_FOLDER, SharedSegment,
 };
 
 const IPC_PRIVATE: i32 = 0;
@@ -49,24 +49,26 @@ impl SharedMemory {
     pub(super) fn execute(
         &mut self,
         origin: Origin,
-        request: &MemoryRequest,
+        request: MemoryRequest,
     ) -> Result<Reply, Errno> {
-        let mut reply = Reply::default();
-
-        match *request {
-            MemoryRequest::Find { key, size, flags } => {
-                reply.values[0] = self.find(origin, key, size, flags)?.into();
-            }
-            MemoryRequest::Attach { id, writes } => {
+        Ok(match request {
+            MemoryRequest::FindSegment {
+                key,
+                size,
+                flags,
+                reply,
+            } => reply.with(self.find(origin, key, size, flags)?),
+            MemoryRequest::Attach { id, writes, reply } => {
                 let segment = self.access(id, if writes { READ | WRITE } else { READ })?;
                 segment.attachments += 1;
                 segment.attached = origin.seconds;
                 segment.last_user = origin.id;
 
-                reply.values[0] = segment.size;
+                let size = segment.size;
                 self.attachments.entry(origin.caller).or_default().push(id);
+                reply.with(size)
             }
-            MemoryRequest::Detach { id } => {
+            MemoryRequest::Detach { id, reply } => {
                 let segment = self.access(id, 0)?;
                 segment.detached = origin.seconds;
                 segment.last_user = origin.id;
@@ -74,23 +76,27 @@ impl SharedMemory {
                 let own = self.attachments.entry(origin.caller).or_default();
                 own.remove(own.iter().position(|one| *one == id).ok_or(Errno::INVAL)?);
                 self.release(&[id]);
+                reply.done()
             }
-            MemoryRequest::DetachAll {} => self.end_processes(|one| one == origin.caller),
-            MemoryRequest::Describe { id } => reply.bytes = wire::encode(self.access(id, READ)?),
-            MemoryRequest::ChangeMode { id, mode } => {
+            MemoryRequest::DetachAll { reply } => {
+                self.end_processes(|one| one == origin.caller);
+                reply.done()
+            }
+            MemoryRequest::DescribeSegment { id, reply } => reply.with(*self.access(id, READ)?),
+            MemoryRequest::ChangeSegmentMode { id, mode, reply } => {
                 let segment = self.access(id, 0)?;
                 segment.mode = segment.mode & !PERMISSIONS | mode & PERMISSIONS;
                 segment.changed = origin.seconds;
+                reply.done()
             }
-            MemoryRequest::Remove { id } => {
+            MemoryRequest::RemoveSegment { id, reply } => {
                 let segment = self.access(id, 0)?;
                 segment.key = IPC_PRIVATE;
                 segment.mode |= SHM_DEST;
                 self.release(&[]);
+                reply.done()
             }
-        }
-
-        Ok(reply)
+        })
     }
 
     pub(super) fn inherit(&mut self, parent: Caller, child: Caller) {

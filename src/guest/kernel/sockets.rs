@@ -19,7 +19,8 @@ use crate::base::{SimDuration, SimTime};
 use crate::guest::wire::Errno;
 use crate::guest::wire::events::{READABLE, WRITABLE};
 use crate::guest::wire::{
-    self, Protocol, Reply, SocketAddress, SocketId, SocketRequest, SocketState,
+    self, Accepted, Arrival, Protocol, QueuedBytes, Reply, SocketAddress, SocketId, SocketRequest,
+    SocketState,
 };
 
 /// `somaxconn`
@@ -50,6 +51,8 @@ pub(in crate::guest) struct Sockets {
     pub(in crate::guest) events: Vec<SocketEvent>,
     /// The sockets that have accepted a connection or got a datagram from another host.
     pub(super) serving: Vec<SocketId>,
+    /// The socket that the last request has accepted, until its process holds it.
+    pub(super) accepted: Option<SocketId>,
 }
 
 pub(crate) enum SocketEvent {
@@ -78,6 +81,7 @@ impl Sockets {
             simulated_time: SimTime::ZERO,
             events: Vec::new(),
             serving: Vec::new(),
+            accepted: None,
         }
     }
 
@@ -213,70 +217,85 @@ impl Sockets {
         }
 
         let socket = self.by_id.get_mut(&id).ok_or(Errno::BADF)?;
-        let mut reply = Reply::default();
         self.may_have_woken = true;
 
-        match request {
-            SocketRequest::Bind { address } => self.bind(id, address, now)?,
-            SocketRequest::Listen { backlog } => self.listen(id, backlog, now)?,
-            SocketRequest::Connect { address } => self.connect(id, address, now)?,
-            SocketRequest::Accept { inode } => {
-                let (accepted, peer) = self.accept(id, inode)?;
-                reply.values = [accepted, peer.pack()];
+        Ok(match request {
+            SocketRequest::Bind { address, reply } => {
+                self.bind(id, address, now)?;
+                reply.done()
             }
-            SocketRequest::ReadAddress { of_peer: true } => {
+            SocketRequest::Listen { backlog, reply } => {
+                self.listen(id, backlog, now)?;
+                reply.done()
+            }
+            SocketRequest::Connect { address, reply } => {
+                self.connect(id, address, now)?;
+                reply.done()
+            }
+            SocketRequest::Accept { inode, reply } => reply.with(self.accept(id, inode)?),
+            SocketRequest::ReadAddress { of_peer, reply } if of_peer => {
                 let open = socket.connection().filter(|one| one.phase == Phase::Open);
-                reply.values[1] = open.ok_or(Errno::NOTCONN)?.remote.pack();
+                reply.with(open.ok_or(Errno::NOTCONN)?.remote)
             }
-            SocketRequest::ReadAddress { of_peer: false } => {
+            SocketRequest::ReadAddress { reply, .. } => {
                 let local = socket.connection().map(|one| one.local).or(socket.bound);
                 let unbound = SocketAddress {
                     host: 0,
                     port: socket.last_port,
                 };
-                reply.values[1] = local.unwrap_or(unbound).pack();
+                reply.with(local.unwrap_or(unbound))
             }
-            SocketRequest::Disconnect {} => return Err(Errno::AFNOSUPPORT),
-            SocketRequest::Send { bytes } | SocketRequest::SendTo { bytes, .. } => {
-                reply.values[0] = socket.send(&bytes)? as u64;
-            }
-            SocketRequest::Receive { limit, peeks } => {
-                reply.bytes = socket.receive(limit, peeks, now)?;
-            }
-            SocketRequest::Shutdown { ends_input, .. } if socket.is_listening() => {
-                if ends_input {
-                    socket.disconnect();
-                    self.abort_unaccepted(id);
-                }
+            SocketRequest::Disconnect { .. } => return Err(Errno::AFNOSUPPORT),
+            SocketRequest::SendBytes { bytes, reply, .. } => reply.with(socket.send(&bytes)?),
+            SocketRequest::Receive {
+                limit,
+                peeks,
+                reply,
+            } => {
+                let bytes = socket.receive(limit, peeks, now)?;
+                reply.with(Arrival {
+                    whole_size: bytes.len(),
+                    bytes,
+                    sender: SocketAddress::default(),
+                })
             }
             SocketRequest::Shutdown {
                 ends_input,
                 ends_output,
+                reply,
             } => {
-                socket.shut_down(ends_input, ends_output)?;
+                if !socket.is_listening() {
+                    socket.shut_down(ends_input, ends_output)?;
+                } else if ends_input {
+                    socket.disconnect();
+                    self.abort_unaccepted(id);
+                }
+                reply.done()
             }
-            SocketRequest::SetOption { level, name, value } => {
+            SocketRequest::SetOption {
+                level,
+                name,
+                value,
+                reply,
+            } => {
                 socket.options.set((level, name), value)?;
+                reply.done()
             }
-            SocketRequest::GetOption { level, name } => {
-                reply.bytes = match (level, name) {
-                    options::ERROR => options::encode_error(socket.error.take()),
-                    options::IS_LISTENING => {
-                        i32::from(socket.is_listening()).to_le_bytes().to_vec()
-                    }
-                    options::INFORMATION => encode_tcp_information(socket),
-                    other => socket.options.get(other)?,
+            SocketRequest::GetOption { level, name, reply } => reply.with(match (level, name) {
+                options::ERROR => options::encode_error(socket.error.take()),
+                options::IS_LISTENING => i32::from(socket.is_listening()).to_le_bytes().to_vec(),
+                options::INFORMATION => encode_tcp_information(socket),
+                other => socket.options.get(other)?,
+            }),
+            SocketRequest::CountBytes { .. } if socket.is_listening() => return Err(Errno::INVAL),
+            SocketRequest::CountBytes { reply } => {
+                let count = |one: &Connection| QueuedBytes {
+                    unread: one.input.bytes.len(),
+                    unacknowledged: one.output.bytes.len(),
                 };
+                reply.with(socket.connection().map(count).unwrap_or_default())
             }
-            SocketRequest::CountBytes {} if socket.is_listening() => return Err(Errno::INVAL),
-            SocketRequest::CountBytes {} => {
-                let count = |one: &Connection| [one.input.bytes.len(), one.output.bytes.len()];
-                let counts = socket.connection().map(count).unwrap_or_default();
-                reply.values = counts.map(|count| count as u64);
-            }
-        }
-
-        Ok(reply)
+        })
     }
 
     pub(super) fn close(&mut self, id: SocketId, now: SimTime) {
@@ -552,7 +571,7 @@ impl Sockets {
         Ok(())
     }
 
-    fn accept(&mut self, id: SocketId, inode: u64) -> Result<(SocketId, SocketAddress), Errno> {
+    fn accept(&mut self, id: SocketId, inode: u64) -> Result<Accepted, Errno> {
         let Role::Listener { queue, .. } = &mut self.get(id).role else {
             return Err(Errno::INVAL);
         };
@@ -570,7 +589,12 @@ impl Sockets {
         if peer.host != self.address && !is_loopback(peer.host) {
             self.serving.push(accepted);
         }
-        Ok((accepted, peer))
+
+        self.accepted = Some(accepted);
+        Ok(Accepted {
+            socket: accepted,
+            peer,
+        })
     }
 
     /// The first call starts the handshake, and a later one reports its result.

@@ -8,7 +8,9 @@ use super::segment::Segment;
 use super::sockets::Sockets;
 use crate::base::{Draw, RandomStream, RandomStreamId, Seed, SimDuration, SimTime};
 use crate::guest::wire::Errno;
-use crate::guest::wire::{Protocol, Reply, SocketAddress, SocketId, SocketRequest};
+use crate::guest::wire::{
+    self, News, Protocol, SocketAddress, SocketId, SocketRequest, TypedRequest, requests,
+};
 
 fn create_draws(seed: u64) -> RandomStream {
     RandomStream::new(Seed(seed), RandomStreamId::Swarm(0))
@@ -44,10 +46,10 @@ impl Pair {
             host: addresses[1].to_bits(),
             port: 7,
         };
-        pair.call(1, SocketRequest::Bind { address }).unwrap();
-        pair.call(1, SocketRequest::Listen { backlog: 1 }).unwrap();
+        pair.call(1, requests::Bind { address }).unwrap();
+        pair.call(1, requests::Listen { backlog: 1 }).unwrap();
         assert_eq!(
-            pair.call(0, SocketRequest::Connect { address }),
+            pair.call(0, requests::Connect { address }),
             Err(Errno::INPROGRESS)
         );
         pair
@@ -57,26 +59,34 @@ impl Pair {
         for _ in 0..3 {
             self.step(SimDuration::from_ms(1), &mut |_| 1);
         }
-        self.sockets[1] = self
-            .call(1, SocketRequest::Accept { inode: 2 })
-            .unwrap()
-            .values[0];
+        self.sockets[1] = self.call(1, requests::Accept { inode: 2 }).unwrap().socket;
     }
 
-    fn call(&mut self, side: usize, request: SocketRequest) -> Result<Reply, Errno> {
-        self.hosts[side].execute(self.sockets[side], request, self.now)
+    fn call<R>(&mut self, side: usize, request: R) -> Result<R::Reply, Errno>
+    where
+        R: TypedRequest<Group = SocketRequest>,
+    {
+        let result = self.hosts[side].execute(self.sockets[side], request.into(), self.now);
+
+        let mut line = Vec::new();
+        wire::append_reply(&News::default(), &result, &mut line);
+        line.pop();
+
+        let (_, result) =
+            wire::parse_reply::<R>(&line).expect("the reply has the type of its request");
+        result
     }
 
     fn set_option(&mut self, side: usize, (level, name): OptionName, value: i32) {
         let value = value.to_le_bytes().to_vec();
-        self.call(side, SocketRequest::SetOption { level, name, value })
+        self.call(side, requests::SetOption { level, name, value })
             .unwrap();
     }
 
     fn receive(&mut self, side: usize, limit: usize) -> Result<Vec<u8>, Errno> {
         let reply = self.call(
             side,
-            SocketRequest::Receive {
+            requests::Receive {
                 limit,
                 peeks: false,
             },
@@ -137,13 +147,19 @@ fn streams_arrive_whole_despite_losses_and_duplicates() {
                     .take(draws.below(3_000) as usize)
                     .copied()
                     .collect();
-                if let Ok(reply) = pair.call(side, SocketRequest::Send { bytes }) {
-                    unsent[side].drain(..reply.values[0] as usize);
+                if let Ok(size) = pair.call(
+                    side,
+                    requests::SendBytes {
+                        bytes,
+                        receiver: None,
+                    },
+                ) {
+                    unsent[side].drain(..size);
                 }
                 if unsent[side].is_empty() {
                     let _ = pair.call(
                         side,
-                        SocketRequest::Shutdown {
+                        requests::Shutdown {
                             ends_input: false,
                             ends_output: true,
                         },
@@ -170,8 +186,9 @@ fn streams_arrive_whole_despite_losses_and_duplicates() {
 fn last_answer_precedes_the_reset_for_an_unread_request() {
     let mut pair = Pair::new(16_384);
     pair.accept();
-    let send = |bytes: &[u8]| SocketRequest::Send {
+    let send = |bytes: &[u8]| requests::SendBytes {
         bytes: bytes.to_vec(),
+        receiver: None,
     };
 
     pair.call(0, send(b"too long")).unwrap();
@@ -196,18 +213,25 @@ fn reader_that_does_not_read_stops_the_writer() {
     for _ in 0..100 {
         let reply = pair.call(
             0,
-            SocketRequest::Send {
+            requests::SendBytes {
                 bytes: vec![0; 100_000],
+                receiver: None,
             },
         );
-        total += reply.map_or(0, |reply| reply.values[0]);
+        total += reply.unwrap_or(0);
         pair.step(SimDuration::from_secs(60), &mut |_| 1);
     }
 
     // The connection outlasts a closed window of any length.
     assert_eq!(total, (1 << 20) + (256 << 10));
     assert_eq!(
-        pair.call(0, SocketRequest::Send { bytes: vec![0] }),
+        pair.call(
+            0,
+            requests::SendBytes {
+                bytes: vec![0],
+                receiver: None
+            }
+        ),
         Err(Errno::AGAIN)
     );
 }
@@ -241,8 +265,9 @@ fn silent_peer_times_out_as_on_linux() {
 
         pair.call(
             0,
-            SocketRequest::Send {
+            requests::SendBytes {
                 bytes: bytes.to_vec(),
+                receiver: None,
             },
         )
         .unwrap();
@@ -257,8 +282,9 @@ fn killed_peer_ends_the_stream_and_dead_one_resets_it() {
         pair.accept();
         pair.call(
             1,
-            SocketRequest::Send {
+            requests::SendBytes {
                 bytes: b"last".to_vec(),
+                receiver: None,
             },
         )
         .unwrap();
@@ -272,8 +298,9 @@ fn killed_peer_ends_the_stream_and_dead_one_resets_it() {
 
         pair.call(
             0,
-            SocketRequest::Send {
+            requests::SendBytes {
                 bytes: b"a".to_vec(),
+                receiver: None,
             },
         )
         .unwrap();
@@ -315,10 +342,7 @@ fn port_of_a_killed_server_waits_until_a_boot_or_for_a_minute() {
         pair.now += SimDuration::from_secs(seconds);
 
         pair.sockets[1] = pair.hosts[1].open(3, Protocol::Tcp, false);
-        assert_eq!(
-            pair.call(1, SocketRequest::Bind { address }).map(drop),
-            expected
-        );
+        assert_eq!(pair.call(1, requests::Bind { address }), expected);
     }
 }
 
@@ -337,7 +361,7 @@ fn late_refusal_ends_only_connections_from_before_the_restart() {
             port: 7,
         };
         assert_eq!(
-            pair.call(0, SocketRequest::Connect { address }),
+            pair.call(0, requests::Connect { address }),
             Err(Errno::INPROGRESS)
         );
 
@@ -356,9 +380,9 @@ fn create_pair_of_udp(is_bound: bool) -> Pair {
         port: 9,
     };
     if is_bound {
-        pair.call(1, SocketRequest::Bind { address }).unwrap();
+        pair.call(1, requests::Bind { address }).unwrap();
     }
-    pair.call(0, SocketRequest::Connect { address }).unwrap();
+    pair.call(0, requests::Connect { address }).unwrap();
     pair
 }
 
@@ -369,8 +393,9 @@ fn datagrams_are_lost_repeated_and_reordered_but_stay_whole() {
     for (bytes, fate) in [("lost", 0), ("late", 2), ("twice", 3), ("", 1)] {
         pair.call(
             0,
-            SocketRequest::Send {
+            requests::SendBytes {
                 bytes: bytes.into(),
+                receiver: None,
             },
         )
         .unwrap();
@@ -393,8 +418,14 @@ fn datagrams_are_lost_repeated_and_reordered_but_stay_whole() {
 #[test]
 fn closed_port_refuses_a_datagram_once() {
     let mut pair = create_pair_of_udp(false);
-    pair.call(0, SocketRequest::Send { bytes: vec![1] })
-        .unwrap();
+    pair.call(
+        0,
+        requests::SendBytes {
+            bytes: vec![1],
+            receiver: None,
+        },
+    )
+    .unwrap();
     for _ in 0..2 {
         pair.step(SimDuration::from_ms(1), &mut |_| 1);
     }
@@ -410,8 +441,14 @@ fn reset_is_not_followed_by_a_timeout() {
     pair.set_option(0, options::USER_TIMEOUT, 100);
 
     // The peer closes with unread bytes, which it has not acknowledged.
-    pair.call(0, SocketRequest::Send { bytes: vec![1] })
-        .unwrap();
+    pair.call(
+        0,
+        requests::SendBytes {
+            bytes: vec![1],
+            receiver: None,
+        },
+    )
+    .unwrap();
     pair.step(SimDuration::from_ms(1), &mut |_| 1);
     pair.hosts[1].close(pair.sockets[1], pair.now);
 

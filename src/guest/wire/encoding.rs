@@ -3,10 +3,12 @@
 
 use super::alloc::vec::Vec;
 
-pub(crate) trait Field: Sized {
+pub(crate) trait Field {
     fn write(&self, bytes: &mut Vec<u8>);
 
-    fn read(bytes: &mut &[u8]) -> Option<Self>;
+    fn read(bytes: &mut &[u8]) -> Option<Self>
+    where
+        Self: Sized;
 }
 
 macro_rules! declare_structs {
@@ -79,6 +81,14 @@ macro_rules! implement_integers {
 }
 implement_integers!(u16, i32, u32, u64, usize);
 
+impl Field for () {
+    fn write(&self, _: &mut Vec<u8>) {}
+
+    fn read(_: &mut &[u8]) -> Option<Self> {
+        Some(())
+    }
+}
+
 impl Field for bool {
     fn write(&self, bytes: &mut Vec<u8>) {
         bytes.push(u8::from(*self));
@@ -108,6 +118,22 @@ impl<A: Field, B: Field> Field for (A, B) {
 
     fn read(bytes: &mut &[u8]) -> Option<Self> {
         Some((A::read(bytes)?, B::read(bytes)?))
+    }
+}
+
+impl<T: Field> Field for Option<T> {
+    fn write(&self, bytes: &mut Vec<u8>) {
+        self.is_some().write(bytes);
+        if let Some(value) = self {
+            value.write(bytes);
+        }
+    }
+
+    fn read(bytes: &mut &[u8]) -> Option<Self> {
+        match bool::read(bytes)? {
+            true => T::read(bytes).map(Some),
+            false => Some(None),
+        }
     }
 }
 
@@ -154,10 +180,16 @@ pub(crate) fn decode<T: Field>(mut bytes: &[u8]) -> Option<T> {
 }
 
 pub(crate) fn append_line(word: Word, value: &impl Field, lines: &mut Vec<u8>) {
+    append_fields(word, &[value], lines);
+}
+
+pub(super) fn append_fields(word: Word, fields: &[&dyn Field], lines: &mut Vec<u8>) {
     let start = lines.len();
     lines.extend_from_slice(&word);
     0u32.write(lines);
-    value.write(lines);
+    for field in fields {
+        field.write(lines);
+    }
 
     let size = (lines.len() - start - HEADER_BYTES) as u32;
     lines[start..][WORD_BYTES..HEADER_BYTES].copy_from_slice(&size.to_le_bytes());
@@ -178,10 +210,11 @@ pub(crate) fn find_end_of_line(bytes: &[u8], searched: usize) -> Option<usize> {
 
 /// Returns `None` unless the line begins with `word`. It lacks its last break.
 pub(crate) fn parse_line<T: Field>(word: Word, line: &[u8]) -> Option<T> {
-    decode(
-        line.get(HEADER_BYTES..)
-            .filter(|_| line.starts_with(&word))?,
-    )
+    decode(find_fields(word, line)?)
+}
+
+pub(super) fn find_fields(word: Word, line: &[u8]) -> Option<&[u8]> {
+    line.get(HEADER_BYTES..).filter(|_| line.starts_with(&word))
 }
 
 #[cfg(test)]
@@ -191,13 +224,13 @@ mod tests {
 
     #[test]
     fn any_bytes_cross_in_one_line() {
-        let request = FileRequest::Write {
+        let request = requests::Write {
             file: [10, u64::MAX - 1],
             offset: 0xfdfe,
             bytes: (0..=255).collect(),
             is_direct: true,
         };
-        let sent: (Slot, _) = (3, Request::File { request });
+        let sent: (Slot, _) = (3, Request::from(FileRequest::from(request)));
 
         let mut line = Vec::new();
         append_line(REQUEST, &sent, &mut line);
@@ -210,6 +243,6 @@ mod tests {
 
         assert_eq!(parse_line(REQUEST, &line), Some(sent));
         assert_eq!(parse_line::<(Slot, Request)>(REQUEST, &line[..40]), None);
-        assert_eq!(parse_line::<Reply>(REPLY, &line), None);
+        assert_eq!(parse_line::<News>(REPLY, &line), None);
     }
 }

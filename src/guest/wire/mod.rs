@@ -1,7 +1,8 @@
 //! What the library of the native runner and the simulator must agree on. Both compile this folder.
 //!
-//! * This file has the requests of the library to the simulator, which keeps the files and the sockets
-//!   of a host. `encoding` turns them into lines.
+//! * `requests` lists what the library asks of the simulator, which keeps the files and the sockets of a
+//!   host. `replies` ties each request to the type of its reply. This file has the values in both, and
+//!   `encoding` turns them into lines.
 //! * `calls` declares each system call, and `errno` has their errors. `interfaces` has those of
 //!   the network.
 //! * `image` describes an executable.
@@ -14,6 +15,8 @@ mod encoding;
 mod errno;
 pub(crate) mod image;
 pub(crate) mod interfaces;
+mod replies;
+pub(crate) mod requests;
 
 use alloc::vec::Vec;
 
@@ -24,8 +27,16 @@ use alloc::vec::Vec;
 pub(crate) use encoding::{
     Field, append_line, declare_structs, decode, encode, find_end_of_line, parse_line,
 };
-use encoding::{MARK, Word, declare_enum};
+use encoding::{MARK, Word};
 pub(crate) use errno::Errno;
+#[allow(
+    unused_imports,
+    reason = "the library and the simulator each use a part"
+)]
+pub(crate) use {
+    replies::{Reply, TypedRequest, append_reply, parse_reply},
+    requests::{FileRequest, HostRequest, MemoryRequest, Request, SocketRequest},
+};
 
 /// Precedes the first turn.
 pub(crate) const SETUP: Word = [MARK, b'S'];
@@ -220,11 +231,48 @@ declare_structs! {
         changed: u64,
     }
 
-    struct Reply {
-        /// 0 after a success.
-        error: u16,
-        values: [u64; 2],
+    struct FileDescription {
+        /// `None` for a regular file that the node has not changed.
+        inode: Option<Inode>,
+        /// The number of blocks that the file lacks.
+        holes: u64,
+    }
+
+    #[derive(Copy)]
+    struct DiskSpace {
+        total_bytes: u64,
+        free_bytes: u64,
+    }
+
+    struct InspectedExecutable {
+        /// The reason why it cannot be simulated. It is empty if it can.
+        refusal: Vec<u8>,
+        image: image::Image,
+    }
+
+    #[derive(Copy)]
+    struct Accepted {
+        socket: SocketId,
+        peer: SocketAddress,
+    }
+
+    /// What a socket has received.
+    struct Arrival {
         bytes: Vec<u8>,
+        /// Exceeds the size of `bytes` if a datagram was cut.
+        whole_size: usize,
+        /// Only a datagram has one.
+        sender: SocketAddress,
+    }
+
+    #[derive(Copy)]
+    struct QueuedBytes {
+        unread: usize,
+        unacknowledged: usize,
+    }
+
+    /// Comes with each reply, and before a turn.
+    struct News {
         /// The sockets of the process that have changed since its last reply.
         states: Vec<SocketState>,
         /// All unread bytes of some of these sockets. Without them, a socket is only writable.
@@ -247,95 +295,6 @@ declare_structs! {
     }
 }
 
-declare_enum! {
-    enum Request {
-        File { request: FileRequest },
-        Socket { socket: SocketId, request: SocketRequest },
-        /// `caller` is the id of the process.
-        Memory { caller: u32, request: MemoryRequest },
-        /// `inode` is that of the real socket that stands for the simulated one. Returns its id.
-        OpenSocket { inode: u64, protocol: Protocol, is_ipv6: bool },
-        /// `was_passed` is true if the descriptor has come through a Unix socket.
-        FindSocket { inode: u64, was_passed: bool },
-        /// The socket is on its way through a Unix socket, and stays open meanwhile.
-        PassSocket { socket: SocketId, inode: u64 },
-        /// The process has closed all other sockets.
-        KeepSockets { sockets: Vec<SocketId> },
-        /// The child gets the sockets, the mappings and the segments of its parent.
-        Fork { child: Slot },
-        /// The process is new, or has changed its group.
-        Introduce { process: Neighbour },
-        /// Returns the processes of the other programs of the host, each encoded as [`Neighbour`].
-        ListNeighbours {},
-        /// Returns the text of `/proc/net/tcp` or of one of its relatives. `device` is that of real sockets.
-        ListSockets { device: u64, protocol: Protocol, is_ipv6: bool },
-        /// Sends a signal to processes of other programs. `target` is that of `kill`.
-        Signal { target: i32, signal: Signal },
-        EndProcess { process: Slot, real_id: u32 },
-        /// Returns the reason why the executable at this real path cannot be simulated, which is empty if
-        /// it can, and its image.
-        InspectExecutable { path: Vec<u8> },
-        /// The process has mapped the library at this real path, or has opened the file for reading.
-        Load { path: Vec<u8> },
-        /// Has real ids. Fails if the wait for a lock of a file closes a cycle. The owner 0 ends the wait.
-        AwaitLock { waiter: u32, owner: u32 },
-        /// The news before each turn are for this process from now on.
-        TakeTurns {},
-        /// Only asks for the news.
-        Refresh {},
-        /// The process has the output of the SDKs open, and is about to lose its memory.
-        SearchMemory { real_id: u32 },
-        /// Another program of the host may wait for a Unix socket or a shared futex.
-        WakeHost {},
-    }
-}
-
-declare_enum! {
-    enum FileRequest {
-        /// Returns an encoded [`Inode`] as bytes, or nothing for a regular file that the node has not
-        /// changed.
-        Describe { file: Identity, is_regular: bool },
-        CheckWritable { file: Identity, needs_space: bool },
-        /// The entries have changed in one step.
-        Link { entries: Vec<Entry>, is_new_file: bool },
-        /// Precedes the real write. Returns the number of bytes that fit on the disk.
-        Write { file: Identity, offset: u64, bytes: Vec<u8>, is_direct: bool },
-        Resize { file: Identity, size: u64 },
-        /// Allocates the blocks of a range. A `Resize` follows if the file grows.
-        Reserve { file: Identity, offset: u64, size: u64, keeps_size: bool },
-        /// Sends the dirty pages to the disk, but does not flush its cache.
-        WriteOut { file: Identity, span: Span, waits: bool },
-        /// The process has closed a descriptor through which it had emptied the file.
-        CloseEmptied { file: Identity },
-        /// The permissions or the times have changed. The times are those of access and modification.
-        ChangeInode { file: Identity, times: [u64; 2] },
-        /// The process can write to these files through memory, and to no others.
-        KeepMappings { files: Vec<Identity> },
-        /// Returns the number of the sync, or 0 if nothing has to be done.
-        BeginSync { file: Identity, span: Span, has_only_data: bool },
-        /// Fails if a sync of the file has failed after the one with the number `since`, or if no call
-        /// has reported its failure yet.
-        CheckSync { file: Identity, since: u64 },
-        /// Returns the total and the free bytes.
-        MeasureSpace {},
-    }
-}
-
-declare_enum! {
-    enum MemoryRequest {
-        /// Has the arguments and the result of `shmget`.
-        Find { key: i32, size: u64, flags: u32 },
-        /// Returns the size.
-        Attach { id: u32, writes: bool },
-        Detach { id: u32 },
-        DetachAll {},
-        /// Returns an encoded [`SharedSegment`] as bytes.
-        Describe { id: u32 },
-        ChangeMode { id: u32, mode: u32 },
-        Remove { id: u32 },
-    }
-}
-
 /// The offsets of the start and the end of a part of a file.
 pub(crate) type Span = [u64; 2];
 pub(crate) const WHOLE_FILE: Span = [0, i64::MAX as u64];
@@ -343,31 +302,6 @@ pub(crate) const WHOLE_FILE: Span = [0, i64::MAX as u64];
 pub(crate) const ALL_FILES: Identity = [0; 2];
 /// In `ChangeInode`, keeps a time.
 pub(crate) const SAME_TIME: u64 = 1 << 63;
-
-declare_enum! {
-    enum SocketRequest {
-        Bind { address: SocketAddress },
-        Listen { backlog: u32 },
-        Connect { address: SocketAddress },
-        /// Lets a socket of UDP exchange datagrams with any peer again.
-        Disconnect {},
-        /// Returns the id of the new socket, and its peer.
-        Accept { inode: u64 },
-        /// The second value is the address.
-        ReadAddress { of_peer: bool },
-        /// Returns the number of accepted bytes.
-        Send { bytes: Vec<u8> },
-        SendTo { bytes: Vec<u8>, address: SocketAddress },
-        /// Also returns the whole size of a datagram, and its sender.
-        Receive { limit: usize, peeks: bool },
-        Shutdown { ends_input: bool, ends_output: bool },
-        /// A value has the layout of `setsockopt`.
-        SetOption { level: u32, name: u32, value: Vec<u8> },
-        GetOption { level: u32, name: u32 },
-        /// Returns the numbers of unread and of unacknowledged bytes.
-        CountBytes {},
-    }
-}
 
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) enum Protocol {
@@ -386,42 +320,5 @@ impl Field for Protocol {
     fn read(bytes: &mut &[u8]) -> Option<Self> {
         let all = [Protocol::Tcp, Protocol::Udp, Protocol::Netlink];
         all.get(usize::from(*bytes.split_off_first()?)).copied()
-    }
-}
-
-impl SocketAddress {
-    /// Returns the form in which the address is a value of a reply.
-    pub(crate) fn pack(self) -> u64 {
-        u64::from(self.host) << 16 | u64::from(self.port)
-    }
-
-    pub(crate) fn unpack(value: u64) -> Self {
-        SocketAddress {
-            host: (value >> 16) as u32,
-            port: value as u16,
-        }
-    }
-}
-
-impl Reply {
-    pub(crate) fn with_values(values: [u64; 2]) -> Self {
-        Reply {
-            values,
-            ..Reply::default()
-        }
-    }
-
-    pub(crate) fn with_bytes(bytes: Vec<u8>) -> Self {
-        Reply {
-            bytes,
-            ..Reply::default()
-        }
-    }
-
-    pub(crate) fn into_result(self) -> Result<Reply, Errno> {
-        match self.error {
-            0 => Ok(self),
-            error => Err(Errno(error)),
-        }
     }
 }

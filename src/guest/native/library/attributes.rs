@@ -7,7 +7,7 @@ use crate::link::request_file;
 use crate::model::clock::{ClockKind, MICROSECOND, SECOND};
 use crate::paths::{self, Place};
 use crate::pointer::Pointer;
-use crate::wire::{FileRequest, SAME_TIME, USER};
+use crate::wire::{SAME_TIME, USER, requests};
 use crate::{host, time};
 
 const AT_EMPTY_PATH: usize = 0x1000;
@@ -93,5 +93,5 @@ fn find_writable(place: &Place, flags: usize) -> Result<FileStatus> {
 
 fn report_change(status: &FileStatus, times: [u64; 2]) -> Result {
     let file = status.identity();
-    request_file(FileRequest::ChangeInode { file, times }).map(|_| 0)
+    request_file(requests::ChangeInode { file, times }).map(|()| 0)
 }

@@ -18,7 +18,7 @@ use crate::model::timers::TimerId;
 use crate::signal_descriptors::SignalSet;
 use crate::state::{Process, with};
 use crate::structures::Word;
-use crate::wire::{FileRequest, Identity, Request, SocketId};
+use crate::wire::{Identity, SocketId, requests};
 use crate::{interfaces, link, locks, opening, paths, readiness, sockets};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -112,7 +112,7 @@ impl Process {
 
         if files.any(|file| file.is_sdk_output.get()) {
             let real_id = self.member().real_id;
-            self.announce(Request::SearchMemory { real_id });
+            self.announce(requests::SearchMemory { real_id });
         }
     }
 
@@ -144,8 +144,8 @@ impl Process {
             FileType::Pipe if identity == stdout => Kind::Output(OutputStream::Stdout),
             FileType::Pipe if identity == stderr => Kind::Output(OutputStream::Stderr),
             FileType::Socket if may_be_simulated => {
-                let found = self.request(Request::FindSocket { inode, was_passed });
-                found.map_or(Kind::LocalSocket, |reply| Kind::Socket(reply.values[0]))
+                let found = self.request(requests::FindSocket { inode, was_passed });
+                found.map_or(Kind::LocalSocket, Kind::Socket)
             }
             FileType::Socket => Kind::LocalSocket,
             FileType::Pipe | FileType::Anonymous => Kind::Stream,
@@ -182,7 +182,7 @@ impl Process {
         sockets.retain(|id, _| open.contains(id));
 
         let sockets = Vec::from_iter(open);
-        self.announce(Request::KeepSockets { sockets });
+        self.announce(requests::KeepSockets { sockets });
     }
 
     /// Call this function before the real descriptor closes.
@@ -222,8 +222,7 @@ impl Process {
         let table = &mut self.descriptors;
         match file.kind {
             Kind::File(identity) if file.was_emptied.get() && Rc::strong_count(&file) == 1 => {
-                let request = FileRequest::CloseEmptied { file: identity };
-                self.give_notice(Request::File { request });
+                self.give_notice(requests::CloseEmptied { file: identity });
             }
             Kind::Timer(_) | Kind::Signals(_) | Kind::Epoll(_) | Kind::Socket(_)
                 if table.find_by_kind(file.kind).is_some() => {}
@@ -392,7 +391,10 @@ pub(crate) fn ioctl(call: &Call, descriptor: i32, command: u32, argument: Word<'
     match (with(|process| process.find_kind(descriptor))?, command) {
         (Kind::Socket(id), FIONREAD | SIOCOUTQ) => {
             let counts = sockets::count_bytes(id)?;
-            let count = counts[usize::from(command == SIOCOUTQ)];
+            let count = match command {
+                FIONREAD => counts.unread,
+                _ => counts.unacknowledged,
+            };
             argument.pointer().write(count as i32)
         }
         _ if interfaces::COMMANDS.contains(&command) => interfaces::describe(command, argument),

@@ -13,7 +13,7 @@ use crate::paths::{self, Place, terminate, translate};
 use crate::signals::SIG_IGN;
 use crate::state::{Legacy, with};
 use crate::wire::image::Image;
-use crate::wire::{self, Request};
+use crate::wire::{InspectedExecutable, requests};
 use crate::{futex, host, signal_descriptors, timers};
 
 pub(crate) const PRELOAD: &[u8] = b"LD_PRELOAD=";
@@ -98,9 +98,8 @@ fn inspect_executable(path: &CStr) -> Result<Image> {
     kernel::check_access(AT_FDCWD, path, EXECUTE, 0)?;
 
     let path = paths::find_real_path(path)?;
-    let reply = with(|process| process.request(Request::InspectExecutable { path }))?;
-    let (refusal, image): (Vec<u8>, Image) =
-        wire::decode(&reply.bytes).expect("the simulator inspects the file");
+    let InspectedExecutable { refusal, image } =
+        with(|process| process.request(requests::InspectExecutable { path }))?;
 
     // For a node of Maelstrom, the simulator ends the run with this reason.
     if refusal.is_empty() || !host::is_simulated() {

@@ -9,7 +9,7 @@ use crate::link::{self, request_file};
 use crate::opening::{O_DIRECT, O_DSYNC, O_SYNC, open_real_file, restore_flags};
 use crate::paths::Place;
 use crate::state::{Process, with};
-use crate::wire::{FileRequest, Identity, Request};
+use crate::wire::{Identity, requests};
 use crate::{host, syncs};
 
 const MAX_BYTES_PER_REQUEST: usize = 1 << 20;
@@ -80,17 +80,16 @@ fn report_write(
     bytes: &[u8],
     is_direct: bool,
 ) -> Result {
-    let request = FileRequest::Write {
+    let request = requests::Write {
         file,
         offset,
         bytes: bytes.to_vec(),
         is_direct,
     };
-    let request = Request::File { request };
 
     let max_pages = (bytes.len().div_ceil(PAGE_BYTES) + 1) as u64;
     let Some(rest) = process.node.spare_pages.checked_sub(max_pages) else {
-        return Ok(process.request(request)?.values[0] as usize);
+        return process.request(request);
     };
 
     process.node.spare_pages = rest;
@@ -137,7 +136,7 @@ pub(crate) fn fallocate(descriptor: i32, mode: i32, offset: u64, size: u64) -> R
 
     let file = status.identity();
     let keeps_size = mode == KEEP_SIZE;
-    request_file(FileRequest::Reserve {
+    request_file(requests::Reserve {
         file,
         offset,
         size,
@@ -157,7 +156,7 @@ fn change_size(descriptor: i32, size: u64) -> Result {
     demand_room(kernel::resize_file(descriptor, size))?;
 
     let file = kernel::get_file_status(descriptor)?.identity();
-    request_file(FileRequest::Resize { file, size })?;
+    request_file(requests::Resize { file, size })?;
     Ok(0)
 }
 

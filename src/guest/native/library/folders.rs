@@ -14,7 +14,7 @@ use crate::link::request_file;
 use crate::model::paths::split_name;
 use crate::paths::{Place, terminate, translate};
 use crate::state::with;
-use crate::wire::{Entry, FileRequest, Identity, Request};
+use crate::wire::{Entry, Identity, requests};
 
 const AT_SYMLINK_FOLLOW: usize = 0x400;
 const RENAME_EXCHANGE: usize = 2;
@@ -118,11 +118,11 @@ pub(crate) fn change(kind: Change, places: &[&Place], execute: impl FnOnce() -> 
     let before = matches!(kind, Change::Rename | Change::Exchange).then(|| [0, 1].map(read));
     let result = demand_room(execute())?;
 
-    let request = FileRequest::Link {
+    let request = requests::Link {
         entries: before.map_or_else(|| [read(0)].into(), |entries| swap_entries(entries, kind)),
         is_new_file: kind == Change::Create,
     };
-    with(|process| process.give_notice(Request::File { request }));
+    with(|process| process.give_notice(request));
     Ok(result)
 }
 
@@ -158,7 +158,7 @@ pub(crate) fn check_writable(file: &FileStatus, needs_space: bool, place: &Place
 }
 
 pub(crate) fn ask_if_writable(file: Identity, needs_space: bool) -> Result<u64> {
-    request_file(FileRequest::CheckWritable { file, needs_space }).map(|reply| reply.values[0])
+    request_file(requests::CheckWritable { file, needs_space })
 }
 
 fn read_entry(folder: Identity, place: &Place) -> Entry {

@@ -8,7 +8,7 @@ use crate::kernel::{Errno, Result};
 use crate::model::family::Member;
 use crate::model::scheduler::ThreadId;
 use crate::state::{Process, with};
-use crate::wire::{self, Neighbour, Request};
+use crate::wire::{Neighbour, requests};
 
 /// The id 0 stands for the running process.
 pub(crate) fn read_member(id: i32, read: fn(&Member) -> ThreadId) -> Result {
@@ -92,7 +92,7 @@ impl Process {
         } = *member;
         let process = Neighbour { id, group, real_id };
 
-        self.give_notice(Request::Introduce { process });
+        self.give_notice(requests::Introduce { process });
         self.link.flush();
     }
 
@@ -101,8 +101,9 @@ impl Process {
         let own = self.node.family.members.iter().filter(|one| one.id != 0);
         let mut processes = Vec::from_iter(own.copied());
 
-        let reply = self.request(Request::ListNeighbours {}).unwrap_or_default();
-        let neighbours: Vec<Neighbour> = wire::decode(&reply.bytes).unwrap_or_default();
+        let neighbours = self
+            .request(requests::ListNeighbours {})
+            .unwrap_or_default();
         processes.extend(
             neighbours
                 .into_iter()

@@ -1,5 +1,5 @@
 //! The pipes to the simulator. Beside the lock-step protocol, they carry the requests of
-//! `wire/mod.rs`, and the lines that `src/guest/native/greeting.rs` describes.
+//! `wire/requests.rs`, and the lines that `src/guest/native/greeting.rs` describes.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -9,7 +9,9 @@ use crate::kernel::{self, Errno, Result};
 use crate::model::output::Output;
 use crate::readiness;
 use crate::state::{Process, with};
-use crate::wire::{self, FileRequest, Reply, Request, SocketId};
+use crate::wire::{
+    self, FileRequest, MemoryRequest, News, Request, SocketId, SocketRequest, TypedRequest,
+};
 
 /// The descriptors of the library. The program cannot use or close them.
 pub(crate) const RESERVED: RangeInclusive<i32> = FIRST_SPARE..=LIBRARY_FILE;
@@ -107,28 +109,67 @@ impl Link {
 
 impl Process {
     /// Waits for the simulator's reply, which takes no simulated time.
-    pub(crate) fn request(&mut self, request: Request) -> Result<Reply> {
-        let lines = &mut self.link.output.unsent;
-        wire::append_line(wire::REQUEST, &(self.slot, request), lines);
-        self.link.flush();
+    pub(crate) fn request<R>(&mut self, request: R) -> Result<R::Reply>
+    where
+        R: TypedRequest<Group: Into<Request>>,
+    {
+        let request: R::Group = request.into();
+        self.exchange::<R>(request.into())
+    }
 
-        let reply = wire::parse_line(wire::REPLY, &self.link.read_line());
-        let mut reply: Reply = reply.expect("the simulator replies");
+    pub(crate) fn request_socket<R>(&mut self, socket: SocketId, request: R) -> Result<R::Reply>
+    where
+        R: TypedRequest<Group = SocketRequest>,
+    {
+        let request = request.into();
+        self.exchange::<R>(Request::Socket { socket, request })
+    }
 
-        self.accept_news(&mut reply);
-        if !reply.states.is_empty() {
-            readiness::wake_after_news(self);
-        }
-        reply.into_result()
+    pub(crate) fn request_memory<R>(&mut self, request: R) -> Result<R::Reply>
+    where
+        R: TypedRequest<Group = MemoryRequest>,
+    {
+        let (caller, request) = (self.id, request.into());
+        self.exchange::<R>(Request::Memory { caller, request })
     }
 
     /// Sends a request that cannot fail.
-    pub(crate) fn announce(&mut self, request: Request) {
+    pub(crate) fn announce(
+        &mut self,
+        request: impl TypedRequest<Group: Into<Request>, Reply = ()>,
+    ) {
         self.request(request).expect("the request cannot fail");
     }
 
     /// The notice leaves with the next request, or at the end of the turn.
-    pub(crate) fn give_notice(&mut self, request: Request) {
+    pub(crate) fn give_notice<R>(&mut self, request: R)
+    where
+        R: TypedRequest<Group: Into<Request>>,
+    {
+        let request: R::Group = request.into();
+        self.append_notice(request.into());
+    }
+
+    pub(crate) fn give_notice_for_socket(&mut self, socket: SocketId, request: SocketRequest) {
+        self.append_notice(Request::Socket { socket, request });
+    }
+
+    fn exchange<R: TypedRequest>(&mut self, request: Request) -> Result<R::Reply> {
+        let lines = &mut self.link.output.unsent;
+        wire::append_line(wire::REQUEST, &(self.slot, request), lines);
+        self.link.flush();
+
+        let reply = wire::parse_reply::<R>(&self.link.read_line());
+        let (mut news, result) = reply.expect("the simulator replies");
+
+        self.accept_news(&mut news);
+        if !news.states.is_empty() {
+            readiness::wake_after_news(self);
+        }
+        result
+    }
+
+    fn append_notice(&mut self, request: Request) {
         let lines = &mut self.link.output.unsent;
         wire::append_line(wire::NOTICE, &(self.slot, request), lines);
 
@@ -137,37 +178,37 @@ impl Process {
         }
     }
 
-    pub(crate) fn accept_news(&mut self, reply: &mut Reply) {
-        self.link.previews = core::mem::take(&mut reply.previews);
+    pub(crate) fn accept_news(&mut self, news: &mut News) {
+        self.link.previews = core::mem::take(&mut news.previews);
         self.link.noticed_bytes = 0;
 
-        let states = reply.states.iter().map(|state| (state.socket, *state));
+        let states = news.states.iter().map(|state| (state.socket, *state));
         self.descriptors.sockets.extend(states);
 
         // Only a turn ends a sync, so no waiting thread misses this.
-        self.node.family.ended_syncs = reply.ended_syncs;
-        self.node.has_failed_syncs = reply.has_failed_syncs;
-        self.node.next_stop = reply.next_stop;
-        self.node.spare_pages = reply.spare_pages;
+        self.node.family.ended_syncs = news.ended_syncs;
+        self.node.has_failed_syncs = news.has_failed_syncs;
+        self.node.next_stop = news.next_stop;
+        self.node.spare_pages = news.spare_pages;
 
         let family = &mut self.node.family;
-        for slot in &reply.uninformed {
+        for slot in &news.uninformed {
             family.members[*slot].has_news = true;
         }
         family.members[self.slot].has_news = false;
 
-        if reply.has_foreign_changes {
+        if news.has_foreign_changes {
             family.changes.count_both();
         }
 
-        for (target, signal) in core::mem::take(&mut reply.signals) {
+        for (target, signal) in core::mem::take(&mut news.signals) {
             let _ = self.node.family.send(target, signal);
         }
     }
 }
 
-pub(crate) fn request_file(request: FileRequest) -> Result<Reply> {
-    with(|process| process.request(Request::File { request }))
+pub(crate) fn request_file<R: TypedRequest<Group = FileRequest>>(request: R) -> Result<R::Reply> {
+    with(|process| process.request(request))
 }
 
 /// Ends the run with a usage error. `reason` follows the name of the node.

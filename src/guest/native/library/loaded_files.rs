@@ -5,7 +5,7 @@
 use crate::full_disk::read_maps;
 use crate::paths::read_real_name;
 use crate::state::Process;
-use crate::wire::Request;
+use crate::wire::requests;
 
 impl Process {
     /// The loader has opened these files before the library could trap a call.
@@ -16,14 +16,14 @@ impl Process {
 
             if let (Some([_, _, b'x', _]), Some(start)) = (rights, start_of_path) {
                 let path = line[start..].to_vec();
-                self.give_notice(Request::Load { path });
+                self.give_notice(requests::Load { path });
             }
         }
     }
 
     pub(crate) fn report_opened_file(&mut self, descriptor: i32) {
         if let Ok(path) = read_real_name(descriptor) {
-            self.give_notice(Request::Load { path });
+            self.give_notice(requests::Load { path });
         }
     }
 }

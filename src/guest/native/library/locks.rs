@@ -5,7 +5,7 @@ use crate::layouts::FileLock;
 use crate::model::clock::MILLISECOND;
 use crate::state::{Process, with};
 use crate::structures::Word;
-use crate::wire::Request;
+use crate::wire::requests;
 use crate::{groups, host, link, threads};
 
 pub(crate) fn flock(descriptor: i32, operation: i32) -> Result {
@@ -82,8 +82,7 @@ fn take_for_process(descriptor: i32, lock: FileLock) -> Result {
 /// Fails if the wait has closed a cycle.
 fn report_wait(process: &mut Process, owner: u32) -> Result<()> {
     let waiter = process.member().real_id;
-    process.request(Request::AwaitLock { waiter, owner })?;
-    Ok(())
+    process.request(requests::AwaitLock { waiter, owner })
 }
 
 /// The owner can be another program of the host, whose calls this one does not see.

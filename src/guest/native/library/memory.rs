@@ -6,7 +6,7 @@ use crate::call::Call;
 use crate::descriptors::Kind;
 use crate::kernel::{Errno, MAP_ANONYMOUS, MAP_SHARED, PAGE_BYTES, PROT_WRITE, Result};
 use crate::state::{Process, with};
-use crate::wire::{FileRequest, Request};
+use crate::wire::requests;
 use crate::{link, segments, syncs};
 
 const MAP_HUGETLB: usize = 0x4_0000;
@@ -80,9 +80,7 @@ fn change_mappings(call: &Call, follow: impl FnOnce(&mut Process, usize)) -> Res
 
 pub(crate) fn announce_mappings(process: &mut Process) {
     let files = process.mappings.list_writable_files();
-    let result = process.request(Request::File {
-        request: FileRequest::KeepMappings { files },
-    });
+    let result = process.request(requests::KeepMappings { files });
 
     if result.is_err() {
         link::refuse(format_args!(

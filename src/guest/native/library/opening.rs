@@ -16,7 +16,7 @@ use crate::model::scheduler::Interest;
 use crate::paths::{self, Place};
 use crate::state::with;
 use crate::system_files::SystemFile;
-use crate::wire::{FileRequest, OWN_FOLDER, SDK_FILE, SDK_FOLDER};
+use crate::wire::{OWN_FOLDER, SDK_FILE, SDK_FOLDER, requests};
 use crate::{host, readiness, threads};
 
 const O_EXCL: usize = 0o200;
@@ -181,7 +181,7 @@ pub(crate) fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(
     let is_emptied = flags & O_TRUNC != 0 && status.kind() == FileType::Regular;
     if is_emptied {
         let file = status.identity();
-        request_file(FileRequest::Resize { file, size: 0 })?;
+        request_file(requests::Resize { file, size: 0 })?;
     }
     Ok((opened, is_emptied))
 }

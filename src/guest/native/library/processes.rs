@@ -16,7 +16,7 @@ use crate::signals::SIG_IGN;
 use crate::state::{self, Process, with};
 use crate::structures::CloneRequest;
 use crate::threads::{self, CLONE_THREAD};
-use crate::wire::{Request, Slot};
+use crate::wire::{Slot, requests};
 use crate::{descriptors, futex, link, signal_descriptors, turns};
 
 /// SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.
@@ -100,7 +100,7 @@ fn start_child(
         }
         let node = &process.node;
         if !process.descriptors.sockets.is_empty() || node.has_mappings || node.has_segments {
-            process.announce(Request::Fork { child: slot });
+            process.announce(requests::Fork { child: slot });
         }
         process.link.flush();
 
@@ -275,7 +275,7 @@ fn serve_background(process: &mut Process) {
 
     let real_id = process.member().real_id;
     process.node.family.end(FIRST);
-    process.announce(Request::EndProcess {
+    process.announce(requests::EndProcess {
         process: FIRST,
         real_id,
     });

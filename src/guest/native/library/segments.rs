@@ -15,7 +15,7 @@ use crate::pointer::Pointer;
 use crate::state::{Process, with};
 use crate::structures::Word;
 use crate::wire::calls::numbers as nr;
-use crate::wire::{self, MemoryRequest, Reply, Request, SEGMENT_FOLDER, SharedSegment};
+use crate::wire::{SEGMENT_FOLDER, SharedSegment, requests};
 
 pub(crate) struct Attachment {
     id: u32,
@@ -30,8 +30,8 @@ pub(crate) fn shmget(key: i32, size: usize, flags: u32) -> Result {
     }
 
     let size = size as u64;
-    let reply = with(|process| request(process, MemoryRequest::Find { key, size, flags }))?;
-    Ok(reply.values[0] as usize)
+    let id = with(|process| process.request_memory(requests::FindSegment { key, size, flags }))?;
+    Ok(id as usize)
 }
 
 pub(crate) fn shmat(id: u32, address: Word<'_>, flags: u32) -> Result {
@@ -55,7 +55,7 @@ pub(crate) fn shmat(id: u32, address: Word<'_>, flags: u32) -> Result {
         PROT_READ | (usize::from(writes) * PROT_WRITE) | (usize::from(executes) * PROT_EXEC);
 
     with(|process| {
-        let [size, _] = request(process, MemoryRequest::Attach { id, writes })?.values;
+        let size = process.request_memory(requests::Attach { id, writes })?;
         let size = (size as usize).next_multiple_of(PAGE_BYTES);
 
         let path = locate_stand_in(format!("/{SEGMENT_FOLDER}/{id}").as_bytes());
@@ -68,7 +68,7 @@ pub(crate) fn shmat(id: u32, address: Word<'_>, flags: u32) -> Result {
         });
 
         let Ok(start) = mapped else {
-            request(process, MemoryRequest::Detach { id })?;
+            process.request_memory(requests::Detach { id })?;
             return Err(Errno::INVAL);
         };
 
@@ -101,20 +101,18 @@ pub(crate) fn shmctl(id: u32, command: i32, status: Pointer<'_, SegmentStatus>) 
     const SHM_LOCK: i32 = 11;
     const SHM_UNLOCK: i32 = 12;
 
-    let ask = |wanted| with(|process| request(process, wanted));
+    let describe = || with(|process| process.request_memory(requests::DescribeSegment { id }));
     match command {
-        IPC_RMID => ask(MemoryRequest::Remove { id }).map(|_| 0),
+        IPC_RMID => {
+            with(|process| process.request_memory(requests::RemoveSegment { id })).map(|()| 0)
+        }
         IPC_SET => {
             let mode = status.read()?.mode;
-            ask(MemoryRequest::ChangeMode { id, mode }).map(|_| 0)
+            with(|process| process.request_memory(requests::ChangeSegmentMode { id, mode }))
+                .map(|()| 0)
         }
-        IPC_STAT => {
-            let segment = wire::decode(&ask(MemoryRequest::Describe { id })?.bytes);
-            status.write(convert(
-                &segment.expect("the simulator describes the segment"),
-            ))
-        }
-        SHM_LOCK | SHM_UNLOCK => ask(MemoryRequest::Describe { id }).map(|_| 0),
+        IPC_STAT => status.write(convert(&describe()?)),
+        SHM_LOCK | SHM_UNLOCK => describe().map(|_| 0),
         _ => deny(
             format_args!("the command {command} of `shmctl`"),
             Errno::INVAL,
@@ -128,13 +126,8 @@ pub(crate) fn forget_attachments(process: &mut Process, pages: &Range<usize>) {
 
     while let Some(index) = process.attachments.iter().position(is_gone) {
         let id = process.attachments.remove(index).id;
-        let _ = request(process, MemoryRequest::Detach { id });
+        let _ = process.request_memory(requests::Detach { id });
     }
-}
-
-pub(crate) fn request(process: &mut Process, request: MemoryRequest) -> Result<Reply> {
-    let caller = process.id;
-    process.request(Request::Memory { caller, request })
 }
 
 fn convert(segment: &SharedSegment) -> SegmentStatus {

@@ -9,7 +9,7 @@ use crate::model::scheduler::{ThreadId, Wait, Wakeup};
 use crate::model::signals::*;
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
-use crate::wire::{Request, Signal};
+use crate::wire::{Signal, requests};
 use crate::{children, link, processes, signal_descriptors, threads, time, timers};
 
 pub(crate) const SIG_DFL: usize = 0;
@@ -212,7 +212,7 @@ fn create_signal(process: &Process, number: i32, code: i32) -> Result<Signal> {
 fn send(process: &mut Process, target: i32, signal: Signal) -> Result {
     let result = process.node.family.send(target, signal);
     if result == Err(Errno::SRCH) && process.node.settings.is_on_host {
-        process.request(Request::Signal { target, signal })?;
+        process.request(requests::SendSignal { target, signal })?;
         return Ok(0);
     }
 

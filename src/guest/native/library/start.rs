@@ -23,10 +23,10 @@ use crate::state::{self, Heritage, Legacy, Node, Process};
 use crate::structures::RobustList;
 use crate::threads::Thread;
 use crate::wire::image::Image;
-use crate::wire::{self, MemoryRequest, Setup};
+use crate::wire::{self, Setup, requests};
 use crate::{
-    context, descriptors, go, limits, loader, memory, paths, readiness, segments,
-    signal_descriptors, sockets, timers, traps, user, vdso,
+    context, descriptors, go, limits, loader, memory, paths, readiness, signal_descriptors,
+    sockets, timers, traps, user, vdso,
 };
 
 // The entries of the auxiliary vector.
@@ -153,7 +153,7 @@ impl Startup {
             memory::announce_mappings(&mut process);
         }
         if process.node.has_segments {
-            segments::request(&mut process, MemoryRequest::DetachAll {})?;
+            process.request_memory(requests::DetachAll {})?;
         }
         readiness::on_change(&mut process);
 

@@ -130,7 +130,7 @@ pub(crate) struct Node {
     pub(crate) machine_devices: [u64; 2],
     /// The process for which the simulator writes the news before a turn.
     pub(crate) taker_of_turns: Slot,
-    /// As in `Reply`.
+    /// As in `News`.
     pub(crate) next_stop: u64,
     pub(crate) spare_pages: u64,
     pub(crate) logged_denials: LoggedDenials,

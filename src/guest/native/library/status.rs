@@ -19,8 +19,8 @@ use crate::pointer::{Buffer, Pointer};
 use crate::state::{Process, with};
 use crate::system_files::{SystemFile, parse_number};
 use crate::wire::{
-    self, FileRequest, Identity, Inode, MEMORY_BYTES, MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER,
-    USER,
+    self, DiskSpace, Identity, Inode, MEMORY_BYTES, MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER,
+    USER, requests,
 };
 
 const BLOCK_BYTES: u64 = 4_096;
@@ -93,10 +93,10 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
         FileType::Folder => describe_folder(status.identity())?,
         _ => {
             let file = status.identity();
-            let reply = request_file(FileRequest::Describe { file, is_regular })?;
+            let description = request_file(requests::Describe { file, is_regular })?;
 
-            holes = reply.values[0];
-            wire::decode(&reply.bytes)
+            holes = description.holes;
+            description.inode
         }
     };
 
@@ -150,8 +150,7 @@ fn split_signed_time(time: u64) -> Time {
 /// Gives the file an inode if it has none.
 fn ask_for_inode(file: Identity) -> Result<Option<Inode>> {
     let is_regular = false;
-    let reply = request_file(FileRequest::Describe { file, is_regular })?;
-    Ok(wire::decode(&reply.bytes))
+    Ok(request_file(requests::Describe { file, is_regular })?.inode)
 }
 
 /// Interpreters look at the same folders for each module that they load.
@@ -180,12 +179,17 @@ pub(crate) fn statfs(place: &Place, target: Pointer<'_, FileSystemStatus>) -> Re
     const FILES: u64 = 1 << 24;
     const MAX_NAME_BYTES: u64 = 255;
 
-    let (kind, bytes) = match describe(place, 0)?.device {
-        _ if place.system_file.is_some() => (PROC, [0; 2]),
-        MEMORY_DEVICE => (TMPFS, [MEMORY_BYTES / 2; 2]),
-        _ => (EXT4, request_file(FileRequest::MeasureSpace {})?.values),
+    let half_of_memory = DiskSpace {
+        total_bytes: MEMORY_BYTES / 2,
+        free_bytes: MEMORY_BYTES / 2,
     };
-    let [blocks, free_blocks] = bytes.map(|bytes| bytes / BLOCK_BYTES);
+    let (kind, space) = match describe(place, 0)?.device {
+        _ if place.system_file.is_some() => (PROC, DiskSpace::default()),
+        MEMORY_DEVICE => (TMPFS, half_of_memory),
+        _ => (EXT4, request_file(requests::MeasureSpace {})?),
+    };
+    let blocks = space.total_bytes / BLOCK_BYTES;
+    let free_blocks = space.free_bytes / BLOCK_BYTES;
 
     target.write(FileSystemStatus {
         kind,

@@ -10,7 +10,7 @@ use crate::model::clock::ClockKind;
 use crate::model::scheduler::Wait;
 use crate::state::with;
 use crate::threads;
-use crate::wire::{ALL_FILES, FileRequest, Identity, Span, WHOLE_FILE};
+use crate::wire::{ALL_FILES, Identity, Span, WHOLE_FILE, requests};
 
 pub(crate) fn sync_file(descriptor: i32, span: Span, has_only_data: bool) -> Result {
     if kernel::get_status_flags(descriptor)? & kernel::O_PATH != 0 {
@@ -44,7 +44,7 @@ pub(crate) fn sync_file_range(descriptor: i32, offset: u64, size: u64, flags: u3
             } else {
                 offset + size
             };
-            request_file(FileRequest::WriteOut {
+            request_file(requests::WriteOut {
                 file: status.identity(),
                 span: [offset, end],
                 waits: flags & SYNC_FILE_RANGE_WAIT_AFTER != 0,
@@ -83,12 +83,11 @@ fn sync_and_check(descriptor: i32, file: Identity, span: Span, has_only_data: bo
 }
 
 fn wait_for_sync(file: Identity, span: Span, has_only_data: bool) -> Result<()> {
-    let [sync, _] = request_file(FileRequest::BeginSync {
+    let sync = request_file(requests::BeginSync {
         file,
         span,
         has_only_data,
-    })?
-    .values;
+    })?;
 
     while with(|process| process.node.family.ended_syncs) < sync {
         threads::block(Wait::Sync(sync), None, ClockKind::Monotonic);
@@ -98,7 +97,7 @@ fn wait_for_sync(file: Identity, span: Span, has_only_data: bool) -> Result<()> 
 
 fn check(file: Identity, since: u64) -> Result {
     if with(|process| process.node.has_failed_syncs) {
-        request_file(FileRequest::CheckSync { file, since })?;
+        request_file(requests::CheckSync { file, since })?;
     }
     Ok(0)
 }

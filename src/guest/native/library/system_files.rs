@@ -20,7 +20,7 @@ use crate::model::system_files::{Content, FILES, Facts, find_content};
 use crate::paths::{locate_stand_in, terminate};
 use crate::signals::SIG_IGN;
 use crate::state::{Process, with};
-use crate::wire::{Protocol, Request};
+use crate::wire::{Protocol, requests};
 
 /// The real files of a process that are equal in all runs, or that are links.
 const REAL_FILES: [&[u8]; 7] = [
@@ -197,12 +197,12 @@ fn list_sockets(protocol: Protocol, is_ipv6: bool) -> Result<Vec<u8>> {
     let device = kernel::get_file_status(example)?.device;
     kernel::close(example)?;
 
-    let request = Request::ListSockets {
+    let request = requests::ListSockets {
         device,
         protocol,
         is_ipv6,
     };
-    Ok(with(|process| process.request(request))?.bytes)
+    with(|process| process.request(request))
 }
 
 fn read_real_file(path: &CStr) -> Option<Vec<u8>> {

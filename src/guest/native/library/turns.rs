@@ -12,7 +12,7 @@ use crate::model::scheduler::{Interest, Wait};
 use crate::model::signals::FROM_KILL;
 use crate::model::turn::{Input, Turn, format_stdin};
 use crate::state::Process;
-use crate::wire::{self, Request, Signal, Slot};
+use crate::wire::{self, Signal, Slot, requests};
 use crate::{children, futex, go, hooks, kernel, link, readiness, signals, timers};
 
 const MUST_WAIT: u32 = 0;
@@ -123,7 +123,7 @@ pub(crate) fn catch_up(process: &mut Process) {
     timers::expire_timers(process);
 
     if process.member().has_news {
-        process.announce(Request::Refresh {});
+        process.announce(requests::Refresh {});
     }
 
     signals::receive(process);
@@ -203,7 +203,7 @@ fn take_over(process: &mut Process, real_id: u32) {
 
     // It may have been killed before it could take the baton.
     process.batons.words[slot].store(MUST_WAIT, Ordering::Relaxed);
-    process.announce(Request::EndProcess {
+    process.announce(requests::EndProcess {
         process: slot,
         real_id,
     });
@@ -216,11 +216,11 @@ fn take_next_turn(process: &mut Process) {
         .announced_changes
         .is_some_and(|known| known != changes)
     {
-        process.give_notice(Request::WakeHost {});
+        process.give_notice(requests::WakeHost {});
     }
 
     if core::mem::replace(&mut process.node.taker_of_turns, process.slot) != process.slot {
-        process.give_notice(Request::TakeTurns {});
+        process.give_notice(requests::TakeTurns {});
     }
 
     let deadline = process.node.family.find_next_deadline();

@@ -16,7 +16,7 @@ pub(crate) struct Family {
     pub(crate) members: [Member; MAX_PROCESSES],
     pub(crate) running: Slot,
     pub(crate) changes: Changes,
-    /// As in `Reply`.
+    /// As in `News`.
     pub(crate) ended_syncs: u64,
     /// No slot from this one on has been used.
     end_of_slots: Slot,

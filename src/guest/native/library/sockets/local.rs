@@ -22,7 +22,7 @@ use crate::model::scheduler::Interest;
 use crate::paths::Place;
 use crate::pointer::Buffers;
 use crate::state::{Process, with};
-use crate::wire::{Request, USER};
+use crate::wire::{USER, requests};
 use crate::{groups, host, readiness, threads};
 
 const SOL_SOCKET: u32 = 1;
@@ -435,7 +435,7 @@ fn finish_send(process: &mut Process, control: &[u8], receiver: &[u8]) {
             && let Ok(status) = kernel::get_file_status(descriptor)
         {
             let inode = status.inode;
-            process.announce(Request::PassSocket { socket, inode });
+            process.announce(requests::PassSocket { socket, inode });
         }
     }
 

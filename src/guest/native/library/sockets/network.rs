@@ -17,7 +17,10 @@ use crate::link;
 use crate::pointer::Buffers;
 use crate::state::{Process, with};
 use crate::wire::events::{ERROR, WRITABLE};
-use crate::wire::{self, Protocol, Reply, Request, SocketAddress, SocketId, SocketRequest, ipv6};
+use crate::wire::{
+    self, Accepted, Protocol, QueuedBytes, SocketAddress, SocketId, SocketRequest, TypedRequest,
+    ipv6, requests,
+};
 
 /// A program that offers far more than fits would otherwise copy it all in each call.
 const MAX_BYTES_PER_REQUEST: usize = 128 << 10;
@@ -49,27 +52,27 @@ pub(crate) fn find_inherited_sockets(process: &mut Process) {
     process.release_closed_sockets();
 }
 
-/// Returns the numbers of unread and of unacknowledged bytes.
-pub(crate) fn count_bytes(socket: SocketId) -> Result<[u64; 2]> {
-    Ok(request(socket, SocketRequest::CountBytes {})?.values)
+pub(crate) fn count_bytes(socket: SocketId) -> Result<QueuedBytes> {
+    request(socket, requests::CountBytes {})
 }
 
-fn request(socket: SocketId, request: SocketRequest) -> Result<Reply> {
-    with(|process| process.request(Request::Socket { socket, request }))
+fn request<R: TypedRequest<Group = SocketRequest>>(
+    socket: SocketId,
+    request: R,
+) -> Result<R::Reply> {
+    with(|process| process.request_socket(socket, request))
 }
 
-fn create_descriptor(
-    flags: usize,
-    open: impl FnOnce(u64) -> Result<Reply>,
-) -> Result<(i32, Reply)> {
+/// `open` gets the inode of the real socket.
+fn create_descriptor(flags: usize, open: impl FnOnce(u64) -> Result<SocketId>) -> Result<i32> {
     let descriptor = kernel::create_unix_socket(SOCK_STREAM | flags)? as i32;
     let inode = kernel::get_file_status(descriptor)?.inode;
-    let reply = open(inode).inspect_err(|_| {
+    let socket = open(inode).inspect_err(|_| {
         let _ = kernel::close(descriptor);
     })?;
 
-    with(|process| process.add_descriptor(descriptor, Kind::Socket(reply.values[0])));
-    Ok((descriptor, reply))
+    with(|process| process.add_descriptor(descriptor, Kind::Socket(socket)));
+    Ok(descriptor)
 }
 
 impl NetworkSocket {
@@ -86,14 +89,14 @@ impl NetworkSocket {
     pub(super) fn open(protocol: Protocol, is_ipv6: bool, flags: usize) -> Result {
         let open = |inode| {
             with(|process| {
-                process.request(Request::OpenSocket {
+                process.request(requests::OpenSocket {
                     inode,
                     protocol,
                     is_ipv6,
                 })
             })
         };
-        create_descriptor(flags, open).map(|(descriptor, _)| descriptor as usize)
+        create_descriptor(flags, open).map(|descriptor| descriptor as usize)
     }
 
     pub(super) fn bind(self, address: &[u8]) -> Result {
@@ -102,23 +105,23 @@ impl NetworkSocket {
             true => addresses::decode_ipv6(address)?,
             false => self.decode_address(address)?,
         };
-        self.execute(SocketRequest::Bind { address })
+        self.execute(requests::Bind { address })
     }
 
     pub(super) fn listen(self, backlog: u32) -> Result {
-        self.execute(SocketRequest::Listen { backlog })
+        self.execute(requests::Listen { backlog })
     }
 
     pub(super) fn connect(mut self, address: &[u8]) -> Result {
         if self.protocol == Protocol::Udp && read_family(address)? == AF_UNSPEC {
-            return self.execute(SocketRequest::Disconnect {});
+            return self.execute(requests::Disconnect {});
         }
 
         let address = self.decode_address(address)?;
         let deadline = self.find_deadline(Direction::Output);
 
         loop {
-            let pending = match self.execute(SocketRequest::Connect { address }) {
+            let pending = match self.execute(requests::Connect { address }) {
                 Err(pending @ (Errno::INPROGRESS | Errno::ALREADY)) => pending,
                 result => return result,
             };
@@ -133,13 +136,18 @@ impl NetworkSocket {
     /// Returns the new descriptor, and the address of its peer.
     pub(super) fn accept(mut self, flags: usize) -> Result<(i32, Vec<u8>)> {
         let deadline = self.find_deadline(Direction::Input);
-        let id = self.id;
+        let mut accepted = Accepted::default();
 
         loop {
-            match create_descriptor(flags, |inode| request(id, SocketRequest::Accept { inode })) {
+            let accept = |inode| {
+                accepted = request(self.id, requests::Accept { inode })?;
+                Ok(accepted.socket)
+            };
+
+            match create_descriptor(flags, accept) {
                 Err(Errno::AGAIN) => self.wait(Direction::Input, 0, deadline)?,
                 Err(error) => return Err(error),
-                Ok((descriptor, reply)) => return Ok((descriptor, self.encode_address(&reply))),
+                Ok(descriptor) => return Ok((descriptor, self.encode_address(accepted.peer))),
             }
         }
     }
@@ -149,19 +157,19 @@ impl NetworkSocket {
             return Err(Errno::INVAL);
         }
 
-        self.execute(SocketRequest::Shutdown {
+        self.execute(requests::Shutdown {
             ends_input: how != 1,
             ends_output: how != 0,
         })
     }
 
     pub(super) fn read_address(self, of_peer: bool) -> Result<Vec<u8>> {
-        let reply = request(self.id, SocketRequest::ReadAddress { of_peer })?;
-        Ok(self.encode_address(&reply))
+        let address = request(self.id, requests::ReadAddress { of_peer })?;
+        Ok(self.encode_address(address))
     }
 
     pub(super) fn get_option(self, (level, name): OptionName) -> Result<Vec<u8>> {
-        Ok(request(self.id, SocketRequest::GetOption { level, name })?.bytes)
+        request(self.id, requests::GetOption { level, name })
     }
 
     pub(super) fn set_option(self, (level, name): OptionName, value: &[u8]) -> Result {
@@ -190,7 +198,7 @@ impl NetworkSocket {
         }
 
         let value = value.to_vec();
-        self.execute(SocketRequest::SetOption { level, name, value })
+        self.execute(requests::SetOption { level, name, value })
     }
 
     pub(super) fn send(self, outgoing: &Outgoing<'_>) -> Result {
@@ -229,15 +237,12 @@ impl NetworkSocket {
         }
 
         let bytes = outgoing.bytes[..outgoing.bytes.len().min(MAX_BYTES_PER_REQUEST)].to_vec();
-        let sent = match outgoing.receiver {
-            [] => SocketRequest::Send { bytes },
-            receiver => SocketRequest::SendTo {
-                bytes,
-                address: self.decode_address(receiver)?,
-            },
+        let receiver = match outgoing.receiver {
+            [] => None,
+            receiver => Some(self.decode_address(receiver)?),
         };
 
-        self.execute(sent)?;
+        request(self.id, requests::SendBytes { bytes, receiver })?;
         with(Process::count_progress);
         Ok(outgoing.bytes.len())
     }
@@ -252,20 +257,20 @@ impl NetworkSocket {
         let limit = buffers.len();
         let peeks = flags & MSG_PEEK != 0;
 
-        let reply = loop {
-            match request(self.id, SocketRequest::Receive { limit, peeks }) {
+        let arrival = loop {
+            match request(self.id, requests::Receive { limit, peeks }) {
                 Err(Errno::AGAIN) => self.wait(Direction::Input, flags, deadline)?,
                 result => break result?,
             }
         };
         with(Process::count_progress);
 
-        let whole_size = reply.values[0] as usize;
-        let size = buffers.scatter(&reply.bytes)?;
+        let whole_size = arrival.whole_size;
+        let size = buffers.scatter(&arrival.bytes)?;
 
         let mut control = Vec::new();
         if self.protocol == Protocol::Udp && max_control_bytes > 0 {
-            control = self.describe_arrival(SocketAddress::unpack(reply.values[1]));
+            control = self.describe_arrival(arrival.sender);
         }
 
         let truncations = [
@@ -282,7 +287,7 @@ impl NetworkSocket {
             } else {
                 whole_size
             },
-            sender: self.encode_address(&reply),
+            sender: self.encode_address(arrival.sender),
             control,
             flags: truncations
                 .map(|(is_cut, flag)| u32::from(is_cut) * flag)
@@ -341,10 +346,13 @@ impl NetworkSocket {
         let mut sent = 0;
 
         loop {
-            let piece = bytes[sent..bytes.len().min(sent + MAX_BYTES_PER_REQUEST)].to_vec();
-            let result = match request(self.id, SocketRequest::Send { bytes: piece }) {
+            let piece = requests::SendBytes {
+                bytes: bytes[sent..bytes.len().min(sent + MAX_BYTES_PER_REQUEST)].to_vec(),
+                receiver: None,
+            };
+            let result = match request(self.id, piece) {
                 Err(Errno::AGAIN) => self.wait(Direction::Output, flags, deadline).map(|()| 0),
-                result => result.map(|reply| reply.values[0] as usize),
+                result => result,
             };
 
             match result {
@@ -378,14 +386,14 @@ impl NetworkSocket {
             let result = match self.read_events() {
                 // The socket is connected, and has nothing to read.
                 WRITABLE if low_water == 1 => Err(Errno::AGAIN),
-                _ => request(self.id, SocketRequest::Receive { limit, peeks }),
+                _ => request(self.id, requests::Receive { limit, peeks }),
             };
 
             let error = match result {
-                Ok(reply) => {
+                Ok(arrival) => {
                     with(Process::count_progress);
-                    let is_complete = reply.bytes.is_empty() || reply.bytes.len() == limit;
-                    bytes.extend(reply.bytes);
+                    let is_complete = arrival.bytes.is_empty() || arrival.bytes.len() == limit;
+                    bytes.extend(arrival.bytes);
 
                     let is_enough = flags & MSG_WAITALL == 0 && bytes.len() >= low_water;
                     if is_complete || peeks || is_enough {
@@ -427,8 +435,8 @@ impl NetworkSocket {
         }
 
         process.link.noticed_bytes = noticed_bytes;
-        let bytes = bytes.to_vec();
-        self.give_notice(process, SocketRequest::Send { bytes });
+        let (bytes, receiver) = (bytes.to_vec(), None);
+        self.give_notice(process, requests::SendBytes { bytes, receiver });
         true
     }
 
@@ -441,18 +449,17 @@ impl NetworkSocket {
         state.filter(|state| !state.is_shared)?.events = WRITABLE;
 
         let peeks = false;
-        self.give_notice(process, SocketRequest::Receive { limit, peeks });
+        self.give_notice(process, requests::Receive { limit, peeks });
         Some(process.link.previews.swap_remove(index).1)
     }
 
-    fn give_notice(self, process: &mut Process, request: SocketRequest) {
-        let socket = self.id;
-        process.give_notice(Request::Socket { socket, request });
+    fn give_notice(self, process: &mut Process, request: impl Into<SocketRequest>) {
+        process.give_notice_for_socket(self.id, request.into());
         process.count_progress();
     }
 
-    fn execute(self, wanted: SocketRequest) -> Result {
-        request(self.id, wanted).map(|_| 0)
+    fn execute(self, wanted: impl TypedRequest<Group = SocketRequest, Reply = ()>) -> Result {
+        request(self.id, wanted).map(|()| 0)
     }
 
     /// Fails with `EAGAIN` if the call must not wait, or not any longer.
@@ -488,9 +495,7 @@ impl NetworkSocket {
         }
     }
 
-    fn encode_address(self, reply: &Reply) -> Vec<u8> {
-        let address = SocketAddress::unpack(reply.values[1]);
-
+    fn encode_address(self, address: SocketAddress) -> Vec<u8> {
         match self.protocol {
             Protocol::Netlink => addresses::encode_netlink(address),
             _ if self.is_ipv6 => addresses::encode_ipv6(address),
