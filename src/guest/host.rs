@@ -14,8 +14,8 @@ use super::kernel::{
     ProgramIndex, SdkOutput, Segment, SocketEvent, Sockets, SyncOutcome, UnreadOutput,
     find_ip_address,
 };
-use super::lockstep::SIGTERM;
 use super::servers::{CommandLine, HostSettings};
+use super::wire::linux::SIGTERM;
 use super::{
     End, FileDamage, Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig, Turn,
 };

@@ -9,8 +9,7 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 
 use rustix::process::Pid;
 
-/// The crate `libc` lacks this constant.
-const F_SETSIG: libc::c_int = 10;
+use super::wire::linux::F_SETSIG;
 
 pub(super) struct Lifeline {
     _ends: (PipeReader, PipeWriter),

@@ -5,6 +5,7 @@
 
 use std::fmt::{self, Write as _};
 
+use super::wire::linux::SIGTERM;
 use crate::base::SimDuration;
 use crate::base::long_text::shorten_message;
 
@@ -13,8 +14,6 @@ pub(crate) const START_OF_RUN_NS: u64 = 1_767_225_600 * 1_000_000_000;
 
 /// Even a program that always asks for a past deadline lets the time advance.
 pub(crate) const MIN_SLEEP: SimDuration = SimDuration::from_us(1);
-
-pub(super) const SIGTERM: i32 = 15;
 
 /// A turn with more lines is a flood.
 pub(crate) const MAX_LINES_PER_TURN: usize = 200_000;

@@ -488,6 +488,57 @@ fn one_file_knows_each_carrier_and_each_version() {
     }
 }
 
+/// Returns the names of the constants that a file declares, each with its line.
+fn list_constants(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    code(text).filter_map(|(line, code)| {
+        let (name, _) = code.split_once("const ")?.1.split_once(": ")?;
+        (!name.contains(char::is_lowercase)).then_some((line, name))
+    })
+}
+
+/// A prefix such as `O` or `SIG` marks a constant of Linux if `linux.rs` has it more than once.
+#[test]
+fn constants_of_linux_are_in_one_file() {
+    const HOME: &str = "src/guest/wire/linux.rs";
+
+    fn find_prefix(name: &str) -> &str {
+        match name.trim_start_matches('_').split_once('_') {
+            Some((prefix, _)) => prefix,
+            None if name.starts_with("SIG") => "SIG",
+            None => name,
+        }
+    }
+
+    let home = fs::read_to_string(root().join(HOME)).unwrap();
+    let known = Vec::from_iter(list_constants(&home).map(|(_, name)| name));
+    let is_of_linux = |name: &str| {
+        let relatives = known
+            .iter()
+            .filter(|one| find_prefix(one) == find_prefix(name));
+        known.contains(&name) || relatives.count() > 1
+    };
+    assert!(
+        ["O_NDELAY", "SIGPROF", "PIPE_BUF"]
+            .into_iter()
+            .all(is_of_linux)
+    );
+
+    for (path, text) in sources("src/guest") {
+        // WASI has constants of its own.
+        if path.ends_with(HOME) || path.parent().unwrap().ends_with("wasm") {
+            continue;
+        }
+
+        for (line, name) in list_constants(&text) {
+            assert!(
+                !is_of_linux(name),
+                "{}:{line}: move `{name}` to {HOME}",
+                path.display()
+            );
+        }
+    }
+}
+
 /// Other folders get protocols from the registry.
 #[test]
 fn protocol_names_appear_only_in_their_folders() {

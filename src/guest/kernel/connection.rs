@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use super::options::{self, Options};
+use super::options::Options;
 use super::segment::{Body, Segment, Stream};
 use crate::base::{SimDuration, SimTime};
 use crate::guest::wire::Errno;
 use crate::guest::wire::SocketAddress;
+use crate::guest::wire::linux::{SO_RCVBUF, TCP_KEEPCNT, TCP_SYNCNT, TCP_USER_TIMEOUT};
 
 const FIRST_SYN_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 const MIN_TIMEOUT: SimDuration = SimDuration::from_ms(200);
@@ -293,21 +294,21 @@ impl Connection {
     }
 
     fn gives_up(&self, options: &Options, now: SimTime) -> bool {
-        let user_timeout = SimDuration::from_ms(options.number(options::USER_TIMEOUT));
+        let user_timeout = SimDuration::from_ms(options.number(TCP_USER_TIMEOUT));
         if !user_timeout.is_zero() && now.since(self.stuck_since) >= user_timeout {
             return true;
         }
 
         match self.phase {
             Phase::Open => user_timeout.is_zero() && self.retries >= MAX_RETRIES,
-            _ => u64::from(self.retries) > options.number(options::SYN_RETRIES),
+            _ => u64::from(self.retries) > options.number(TCP_SYNCNT),
         }
     }
 
     fn set_timer(&mut self, first: SimDuration, doublings: u32, options: &Options, now: SimTime) {
         let mut deadline = now + (first * (1 << doublings.min(MAX_RETRIES))).min(MAX_TIMEOUT);
 
-        let user_timeout = SimDuration::from_ms(options.number(options::USER_TIMEOUT));
+        let user_timeout = SimDuration::from_ms(options.number(TCP_USER_TIMEOUT));
         if !user_timeout.is_zero() {
             deadline = deadline.min(self.stuck_since + user_timeout);
         }
@@ -415,7 +416,7 @@ impl Connection {
 
     /// As in Linux, half of the buffer holds data.
     fn find_window_end(&self, options: &Options) -> u64 {
-        let capacity = options.number(options::RECEIVE_BUFFER) / 2;
+        let capacity = options.number(SO_RCVBUF) / 2;
         self.input.received + capacity.saturating_sub(self.input.bytes.len() as u64)
     }
 
@@ -432,9 +433,9 @@ impl Connection {
         }
 
         // `TCP_USER_TIMEOUT` replaces the number of probes (`man 7 tcp`).
-        let user_timeout = SimDuration::from_ms(options.number(options::USER_TIMEOUT));
+        let user_timeout = SimDuration::from_ms(options.number(TCP_USER_TIMEOUT));
         let gives_up = match user_timeout.is_zero() {
-            true => self.keepalive_probes >= options.number(options::KEEPALIVE_PROBES),
+            true => self.keepalive_probes >= options.number(TCP_KEEPCNT),
             false => self.keepalive_probes > 0 && now.since(self.last_heard) >= user_timeout,
         };
 

@@ -13,6 +13,7 @@ use super::folder::OwnFolder;
 use super::real_files::{identify, set_mode, write_content};
 use crate::base::Draw;
 use crate::guest::FileDamage;
+use crate::guest::wire::linux::S_IWUSR;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DamageKind {
@@ -97,7 +98,7 @@ impl Disk {
 fn overwrite(path: &Path, content: &Content) -> io::Result<()> {
     let (_, mode) = identify(&fs::metadata(path)?);
 
-    set_mode(path, mode | 0o200)?;
+    set_mode(path, mode | S_IWUSR)?;
     write_content(path, content)?;
     set_mode(path, mode)
 }

@@ -6,13 +6,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use super::netlink;
-use super::options::{self, Options, RECEIVE_BUFFER, REUSE_ADDRESS, REUSE_PORT};
+use super::options::{self, Options};
 use super::segment::{
     Body, FREE_PORTS, Segment, choose_local_host, covers, find_route, find_wildcard, is_loopback,
     is_wildcard,
 };
-use super::socket_table::{Row, State};
-use crate::guest::wire::events::{END_OF_INPUT, ERROR, HANGUP, READABLE, WRITABLE};
+use super::socket_table::Row;
+use crate::guest::wire::events::{READABLE, WRITABLE};
+use crate::guest::wire::linux::{
+    POLLERR, POLLHUP, POLLRDHUP, SO_ERROR, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT, TCP_CLOSE,
+    TCP_ESTABLISHED,
+};
 use crate::guest::wire::{
     Arrival, Errno, Protocol, QueuedBytes, Reply, SocketAddress, SocketId, SocketRequest,
     SocketState,
@@ -98,7 +102,7 @@ impl DatagramSockets {
         let describe = |socket: &DatagramSocket| Row {
             local: socket.find_source(self.address, socket.peer),
             remote: socket.peer.unwrap_or_default(),
-            state: socket.peer.map_or(State::Closed, |_| State::Established),
+            state: socket.peer.map_or(TCP_CLOSE, |_| TCP_ESTABLISHED),
             inode: socket.inode,
         };
         self.by_id
@@ -118,9 +122,9 @@ impl DatagramSockets {
         let conditions = [
             (WRITABLE, true),
             (READABLE, !socket.queue.is_empty()),
-            (READABLE | END_OF_INPUT, socket.ends_input),
-            (HANGUP, socket.ends_input && socket.ends_output),
-            (ERROR, socket.error.is_some()),
+            (READABLE | POLLRDHUP, socket.ends_input),
+            (POLLHUP, socket.ends_input && socket.ends_output),
+            (POLLERR, socket.error.is_some()),
         ];
         let met = conditions.into_iter().filter(|(_, is_met)| *is_met);
 
@@ -199,7 +203,7 @@ impl DatagramSockets {
                 reply.done()
             }
             SocketRequest::GetOption { level, name, reply } => reply.with(match (level, name) {
-                options::ERROR => options::encode_error(socket.error.take()),
+                SO_ERROR => options::encode_error(socket.error.take()),
                 other => socket.options.get(other)?,
             }),
             SocketRequest::CountBytes { reply } => reply.with(QueuedBytes {
@@ -246,7 +250,7 @@ impl DatagramSockets {
         let sockets = sockets.iter().find(|sockets| !sockets.is_empty())?;
         let last = *sockets.iter().max_by_key(|id| self.by_id[id].binding)?;
 
-        match self.by_id[&last].options.is_on(REUSE_PORT) {
+        match self.by_id[&last].options.is_on(SO_REUSEPORT) {
             true => Some(sockets[usize::from(segment.from.port) % sockets.len()]),
             false => Some(last),
         }
@@ -299,7 +303,7 @@ impl DatagramSockets {
     /// A full buffer drops the datagram.
     fn add_to_queue(&mut self, id: SocketId, sender: SocketAddress, bytes: Rc<[u8]>) {
         let socket = self.get(id);
-        if socket.charged_bytes as u64 > socket.options.number(RECEIVE_BUFFER) {
+        if socket.charged_bytes as u64 > socket.options.number(SO_RCVBUF) {
             return;
         }
 
@@ -332,7 +336,7 @@ impl DatagramSockets {
         let collides = |other: &DatagramSocket| {
             let both_have = |name| socket.options.is_on(name) && other.options.is_on(name);
             let overlaps = covers(other.bound, address) || covers(address, other.bound);
-            overlaps && !both_have(REUSE_ADDRESS) && !both_have(REUSE_PORT)
+            overlaps && !both_have(SO_REUSEADDR) && !both_have(SO_REUSEPORT)
         };
 
         if address.port == 0 {

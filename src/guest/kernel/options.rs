@@ -3,36 +3,16 @@
 use std::collections::BTreeMap;
 
 use crate::base::SimDuration;
+use crate::guest::wire::linux::{
+    AF_INET, AF_INET6, AF_NETLINK, IP_TTL, IPPROTO_TCP, IPPROTO_UDP, NETLINK_ROUTE, OptionName,
+    SO_ACCEPTCONN, SO_DOMAIN, SO_ERROR, SO_KEEPALIVE, SO_LINGER, SO_MARK, SO_PROTOCOL, SO_RCVBUF,
+    SO_RCVLOWAT, SO_RCVTIMEO, SO_REUSEADDR, SO_REUSEPORT, SO_SNDBUF, SO_SNDTIMEO, SO_TYPE,
+    SOCK_DGRAM, SOCK_RAW, SOCK_STREAM, SOL_IPV6, TCP_KEEPCNT, TCP_KEEPIDLE, TCP_KEEPINTVL,
+    TCP_MAXSEG, TCP_NODELAY, TCP_SYNCNT, TCP_USER_TIMEOUT,
+};
 use crate::guest::wire::{Errno, Protocol};
 
-/// A level and a name.
-pub(super) type OptionName = (u32, u32);
-
-const TIME_TO_LIVE: OptionName = (0, 2);
-pub(super) const REUSE_ADDRESS: OptionName = (1, 2);
-pub(super) const TYPE: OptionName = (1, 3);
-pub(super) const ERROR: OptionName = (1, 4);
-pub(super) const SEND_BUFFER: OptionName = (1, 7);
-pub(super) const RECEIVE_BUFFER: OptionName = (1, 8);
-pub(super) const KEEPALIVE: OptionName = (1, 9);
-const LINGER: OptionName = (1, 13);
-pub(super) const REUSE_PORT: OptionName = (1, 15);
-const LOW_WATER: OptionName = (1, 18);
-const TIMEOUTS: [OptionName; 2] = [(1, 20), (1, 21)];
-pub(super) const IS_LISTENING: OptionName = (1, 30);
-const MARK: OptionName = (1, 36);
-const PROTOCOL: OptionName = (1, 38);
-const DOMAIN: OptionName = (1, 39);
-const NO_DELAY: OptionName = (6, 1);
-pub(super) const MAX_SEGMENT: OptionName = (6, 2);
-pub(super) const KEEPALIVE_IDLE: OptionName = (6, 4);
-pub(super) const KEEPALIVE_INTERVAL: OptionName = (6, 5);
-pub(super) const KEEPALIVE_PROBES: OptionName = (6, 6);
-pub(super) const SYN_RETRIES: OptionName = (6, 7);
-pub(super) const INFORMATION: OptionName = (6, 11);
-pub(super) const USER_TIMEOUT: OptionName = (6, 18);
-const IPV6: u32 = 41;
-pub(super) const ONLY_IPV6: OptionName = (IPV6, 26);
+const TIMEOUTS: [OptionName; 2] = [SO_RCVTIMEO, SO_SNDTIMEO];
 
 /// No level has so many options for a user without privileges.
 const MAX_NAME: u32 = 128;
@@ -60,14 +40,21 @@ pub(super) struct Keepalive {
 impl Options {
     pub(super) fn new(protocol: Protocol, is_ipv6: bool) -> Self {
         /// `net.core.rmem_default` and `wmem_default`.
-        const BUFFERS: [(OptionName, i32); 2] = [(SEND_BUFFER, 212_992), (RECEIVE_BUFFER, 212_992)];
+        const BUFFERS: [(OptionName, i32); 2] = [(SO_SNDBUF, 212_992), (SO_RCVBUF, 212_992)];
+        const UDP: [(OptionName, i32); 2] =
+            [(SO_TYPE, SOCK_DGRAM as i32), (SO_PROTOCOL, IPPROTO_UDP)];
+        const NETLINK: [(OptionName, i32); 3] = [
+            (SO_TYPE, SOCK_RAW as i32),
+            (SO_PROTOCOL, NETLINK_ROUTE),
+            (SO_DOMAIN, AF_NETLINK as i32),
+        ];
 
         let mut values = match protocol {
             Protocol::Tcp => Vec::new(),
-            Protocol::Udp => [&BUFFERS[..], &[(TYPE, 2), (PROTOCOL, 17)]].concat(),
-            Protocol::Netlink => [&BUFFERS[..], &[(TYPE, 3), (PROTOCOL, 0), (DOMAIN, 16)]].concat(),
+            Protocol::Udp => [BUFFERS, UDP].concat(),
+            Protocol::Netlink => [&BUFFERS[..], &NETLINK].concat(),
         };
-        values.extend(is_ipv6.then_some((DOMAIN, 10)));
+        values.extend(is_ipv6.then_some((SO_DOMAIN, AF_INET6.into())));
 
         let encode = |(name, value): (OptionName, i32)| (name, value.to_le_bytes().to_vec());
         Options {
@@ -82,8 +69,8 @@ impl Options {
     }
 
     pub(super) fn set(&mut self, name: OptionName, mut value: Vec<u8>) -> Result<(), Errno> {
-        if name.0 == IPV6 && !self.is_ipv6
-            || [TYPE, ERROR, IS_LISTENING, PROTOCOL, DOMAIN].contains(&name)
+        if name.0 == SOL_IPV6 && !self.is_ipv6
+            || [SO_TYPE, SO_ERROR, SO_ACCEPTCONN, SO_PROTOCOL, SO_DOMAIN].contains(&name)
         {
             return Err(Errno::NOPROTOOPT);
         }
@@ -91,12 +78,12 @@ impl Options {
 
         let number = read_integer(&value);
         let stored = match name {
-            SEND_BUFFER | RECEIVE_BUFFER => number
+            SO_SNDBUF | SO_RCVBUF => number
                 .saturating_mul(2)
                 .clamp(BUFFER_SIZES[0], BUFFER_SIZES[1]),
-            REUSE_ADDRESS | REUSE_PORT | KEEPALIVE | NO_DELAY => i32::from(number != 0),
-            LOW_WATER => {
-                let capacity = self.number(RECEIVE_BUFFER) as u32 / 2;
+            SO_REUSEADDR | SO_REUSEPORT | SO_KEEPALIVE | TCP_NODELAY => i32::from(number != 0),
+            SO_RCVLOWAT => {
+                let capacity = self.number(SO_RCVBUF) as u32 / 2;
                 number.cast_unsigned().clamp(1, capacity).cast_signed()
             }
             _ => number,
@@ -107,7 +94,7 @@ impl Options {
 
         self.keepalive = self.decode_keepalive();
         self.timeouts = self.decode_timeouts();
-        self.low_water = self.number(LOW_WATER).min(self.number(RECEIVE_BUFFER) / 2) as usize;
+        self.low_water = self.number(SO_RCVLOWAT).min(self.number(SO_RCVBUF) / 2) as usize;
         Ok(())
     }
 
@@ -134,7 +121,7 @@ impl Options {
 
     /// `SO_LINGER` with the time 0.
     pub(super) fn resets_at_close(&self) -> bool {
-        self.is_on(LINGER) && read_integer(&self.values[&LINGER][4..]) == 0
+        self.is_on(SO_LINGER) && read_integer(&self.values[&SO_LINGER][4..]) == 0
     }
 
     pub(super) fn keepalive(&self) -> Option<Keepalive> {
@@ -152,9 +139,9 @@ impl Options {
     }
 
     fn decode_keepalive(&self) -> Option<Keepalive> {
-        self.is_on(KEEPALIVE).then(|| Keepalive {
-            idle_seconds: self.number(KEEPALIVE_IDLE),
-            interval_seconds: self.number(KEEPALIVE_INTERVAL),
+        self.is_on(SO_KEEPALIVE).then(|| Keepalive {
+            idle_seconds: self.number(TCP_KEEPIDLE),
+            interval_seconds: self.number(TCP_KEEPINTVL),
         })
     }
 
@@ -183,11 +170,11 @@ fn check_value(name: OptionName, value: &[u8]) -> Result<(), Errno> {
 
     let (field, range, error) = match name {
         (_, MAX_NAME..) => return Err(Errno::NOPROTOOPT),
-        MARK => return Err(Errno::PERM),
-        TIME_TO_LIVE => (value, -1..=255, Errno::INVAL),
-        KEEPALIVE_IDLE | KEEPALIVE_INTERVAL => (value, 1..=32_767, Errno::INVAL),
-        KEEPALIVE_PROBES | SYN_RETRIES => (value, 1..=127, Errno::INVAL),
-        USER_TIMEOUT => (value, 0..=i32::MAX, Errno::INVAL),
+        SO_MARK => return Err(Errno::PERM),
+        IP_TTL => (value, -1..=255, Errno::INVAL),
+        TCP_KEEPIDLE | TCP_KEEPINTVL => (value, 1..=32_767, Errno::INVAL),
+        TCP_KEEPCNT | TCP_SYNCNT => (value, 1..=127, Errno::INVAL),
+        TCP_USER_TIMEOUT => (value, 0..=i32::MAX, Errno::INVAL),
         // The microseconds of a `timeval`.
         _ if TIMEOUTS.contains(&name) => (&value[8..], 0..=999_999, Errno::DOM),
         _ => return Ok(()),
@@ -202,24 +189,25 @@ fn check_value(name: OptionName, value: &[u8]) -> Result<(), Errno> {
 /// Linux begins with smaller buffers, and grows them under load to 4 and 6 MiB.
 fn find_default(name: OptionName) -> i32 {
     match name {
-        TYPE | LOW_WATER => 1,
-        TIME_TO_LIVE => 64,
-        PROTOCOL => 6,
-        DOMAIN => 2,
-        SEND_BUFFER => 1 << 20,
-        RECEIVE_BUFFER => 512 << 10,
-        MAX_SEGMENT => 1_448,
-        KEEPALIVE_IDLE => 7_200,
-        KEEPALIVE_INTERVAL => 75,
-        KEEPALIVE_PROBES => 9,
-        SYN_RETRIES => 6,
+        SO_TYPE => SOCK_STREAM as i32,
+        SO_RCVLOWAT => 1,
+        IP_TTL => 64,
+        SO_PROTOCOL => IPPROTO_TCP,
+        SO_DOMAIN => AF_INET.into(),
+        SO_SNDBUF => 1 << 20,
+        SO_RCVBUF => 512 << 10,
+        TCP_MAXSEG => 1_448,
+        TCP_KEEPIDLE => 7_200,
+        TCP_KEEPINTVL => 75,
+        TCP_KEEPCNT => 9,
+        TCP_SYNCNT => 6,
         _ => 0,
     }
 }
 
 fn count_bytes(name: OptionName) -> usize {
     match name {
-        LINGER => 8,
+        SO_LINGER => 8,
         _ if TIMEOUTS.contains(&name) => 16,
         _ => 4,
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ProgramIndex;
+use crate::guest::wire::linux::SIGKILL;
 use crate::guest::wire::{Errno, Neighbour, Signal};
 
 #[derive(Default)]
@@ -48,8 +49,6 @@ impl Processes {
 
     /// Spares the oldest process, which is the server itself even if it has become a daemon.
     pub(super) fn kill_youngest_child(&mut self, program: ProgramIndex) -> Option<u32> {
-        const SIGKILL: i32 = 9;
-
         let own = self.all.values().filter(|one| one.program == program);
         let mut ids = BTreeSet::from_iter(own.map(|one| one.ids.id));
         ids.pop_first();

@@ -5,8 +5,9 @@ use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-use super::options::{ONLY_IPV6, Options};
+use super::options::Options;
 use crate::base::{Address, ClientId, NodeId};
+use crate::guest::wire::linux::IPV6_V6ONLY;
 use crate::guest::wire::{Errno, SocketAddress, ipv6};
 
 const HEADER_BYTES: usize = 52;
@@ -90,7 +91,7 @@ pub(super) fn is_loopback(host: u32) -> bool {
 
 /// Returns the address that a socket with `options` gets if it binds `wanted` on the host `own`.
 pub(super) fn choose_local_host(own: u32, wanted: u32, options: &Options) -> Result<u32, Errno> {
-    let is_only_ipv6 = options.is_on(ONLY_IPV6);
+    let is_only_ipv6 = options.is_on(IPV6_V6ONLY);
     let wanted = resolve_alias(wanted);
 
     match wanted {

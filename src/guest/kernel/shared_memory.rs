@@ -5,20 +5,12 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use super::Caller;
+use crate::guest::wire::linux::{
+    ACCESSPERMS, IPC_CREAT, IPC_EXCL, IPC_PRIVATE, S_IRUSR, S_IWUSR, SHM_DEST, SHMMNI,
+};
 use crate::guest::wire::{
     Errno, MEMORY_BYTES, MemoryRequest, Reply, SEGMENT_FOLDER, SYSTEM_FOLDER, SharedSegment,
 };
-
-const IPC_PRIVATE: i32 = 0;
-const IPC_CREAT: u32 = 0o1_000;
-const IPC_EXCL: u32 = 0o2_000;
-/// In the mode, marks a segment that ends with its last attachment.
-const SHM_DEST: u32 = 0o1_000;
-const PERMISSIONS: u32 = 0o777;
-const READ: u32 = 0o400;
-const WRITE: u32 = 0o200;
-/// `SHMMNI`
-const MAX_SEGMENTS: usize = 4_096;
 
 pub(super) struct SharedMemory {
     folder: PathBuf,
@@ -59,7 +51,7 @@ impl SharedMemory {
                 reply,
             } => reply.with(self.find(origin, key, size, flags)?),
             MemoryRequest::Attach { id, writes, reply } => {
-                let segment = self.access(id, if writes { READ | WRITE } else { READ })?;
+                let segment = self.access(id, if writes { S_IRUSR | S_IWUSR } else { S_IRUSR })?;
                 segment.attachments += 1;
                 segment.attached = origin.seconds;
                 segment.last_user = origin.id;
@@ -82,10 +74,10 @@ impl SharedMemory {
                 self.end_processes(|one| one == origin.caller);
                 reply.done()
             }
-            MemoryRequest::DescribeSegment { id, reply } => reply.with(*self.access(id, READ)?),
+            MemoryRequest::DescribeSegment { id, reply } => reply.with(*self.access(id, S_IRUSR)?),
             MemoryRequest::ChangeSegmentMode { id, mode, reply } => {
                 let segment = self.access(id, 0)?;
-                segment.mode = segment.mode & !PERMISSIONS | mode & PERMISSIONS;
+                segment.mode = segment.mode & !ACCESSPERMS | mode & ACCESSPERMS;
                 segment.changed = origin.seconds;
                 reply.done()
             }
@@ -135,12 +127,12 @@ impl SharedMemory {
         match known.map(|(id, segment)| (*id, segment.size)) {
             Some(_) if flags & (IPC_CREAT | IPC_EXCL) == IPC_CREAT | IPC_EXCL => Err(Errno::EXIST),
             Some((_, own_size)) if size > own_size => Err(Errno::INVAL),
-            Some((id, _)) => self.access(id, flags & (READ | WRITE)).map(|_| id),
+            Some((id, _)) => self.access(id, flags & (S_IRUSR | S_IWUSR)).map(|_| id),
             None if flags & IPC_CREAT == 0 && key != IPC_PRIVATE => Err(Errno::NOENT),
             None => self.create(SharedSegment {
                 key,
                 size,
-                mode: flags & PERMISSIONS,
+                mode: flags & ACCESSPERMS,
                 creator: origin.id,
                 changed: origin.seconds,
                 ..SharedSegment::default()
@@ -152,7 +144,7 @@ impl SharedMemory {
         match segment.size {
             0 => return Err(Errno::INVAL),
             size if size > MEMORY_BYTES => return Err(Errno::NOMEM),
-            _ if self.segments.len() == MAX_SEGMENTS => return Err(Errno::NOSPC),
+            _ if self.segments.len() == SHMMNI => return Err(Errno::NOSPC),
             _ => {}
         }
 

@@ -4,11 +4,12 @@
 use std::collections::VecDeque;
 
 use super::connection::{Connection, Phase, copy_range};
-use super::options::{self, Options};
+use super::options::Options;
 use super::segment::{Body, Segment};
 use crate::base::SimTime;
 use crate::guest::wire::Errno;
-use crate::guest::wire::events::{END_OF_INPUT, ERROR, HANGUP, READABLE, WRITABLE};
+use crate::guest::wire::events::{READABLE, WRITABLE};
+use crate::guest::wire::linux::{POLLERR, POLLHUP, POLLRDHUP, SO_SNDBUF};
 use crate::guest::wire::{MAX_NOTICED_BYTES, SocketAddress, SocketId};
 
 #[derive(Default)]
@@ -88,16 +89,16 @@ impl Socket {
             .is_some_and(|one| one.input.bytes.len() >= self.options.low_water());
         let conditions = [
             (
-                HANGUP,
+                POLLHUP,
                 phase == Phase::Closed || self.ends_input && self.ends_output,
             ),
-            (READABLE | END_OF_INPUT, self.ends_input),
+            (READABLE | POLLRDHUP, self.ends_input),
             (READABLE, has_bytes),
             (
                 WRITABLE,
                 phase != Phase::Connecting && (self.ends_output || self.has_much_room()),
             ),
-            (ERROR, self.error.is_some()),
+            (POLLERR, self.error.is_some()),
         ];
 
         let met = conditions.into_iter().filter(|(_, is_met)| *is_met);
@@ -289,7 +290,7 @@ impl Socket {
 
     fn measure_room(&self) -> usize {
         let queued = self.connection().map_or(0, |one| one.output.bytes.len());
-        (self.options.number(options::SEND_BUFFER) as usize).saturating_sub(queued)
+        (self.options.number(SO_SNDBUF) as usize).saturating_sub(queued)
     }
 
     fn has_much_room(&self) -> bool {
@@ -298,6 +299,6 @@ impl Socket {
 
     /// Linux wakes a writer when a third of the buffer is free.
     fn is_much_room(&self, room: usize) -> bool {
-        3 * room as u64 >= self.options.number(options::SEND_BUFFER)
+        3 * room as u64 >= self.options.number(SO_SNDBUF)
     }
 }

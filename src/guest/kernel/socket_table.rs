@@ -9,19 +9,11 @@ use crate::guest::wire::{SocketAddress, USER, ipv6};
 const HEADING: &str = "  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   \
                        uid  timeout inode\n";
 
-/// With the numbers of `tcp_states.h`.
-#[derive(Clone, Copy)]
-pub(super) enum State {
-    Established = 1,
-    Connecting = 2,
-    Closed = 7,
-    Listening = 10,
-}
-
 pub(super) struct Row {
     pub(super) local: SocketAddress,
     pub(super) remote: SocketAddress,
-    pub(super) state: State,
+    /// Such as `TCP_LISTEN`.
+    pub(super) state: u8,
     /// That of the real socket.
     pub(super) inode: u64,
 }
@@ -39,7 +31,7 @@ pub(super) fn format_table(
         text += &format!(
             "{index:4}: {local} {remote} {:02X} 00000000:00000000 00:00000000 00000000 {USER:5}        0 {} \
              1 0000000000000000 100 0 0 10 0\n",
-            row.state as u8,
+            row.state,
             hide(row.inode)
         );
     }

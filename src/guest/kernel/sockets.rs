@@ -6,25 +6,27 @@ use std::ops::RangeInclusive;
 
 use super::connection::{Connection, Phase};
 use super::datagrams::DatagramSockets;
-use super::options::{self, Options, REUSE_ADDRESS, REUSE_PORT};
+use super::options::{self, Options};
 use super::segment::{
     Body, FREE_PORTS, Segment, choose_local_host, covers, find_host, find_route, find_wildcard,
     is_loopback, name_address,
 };
 use super::services::{DeadPort, Services};
 use super::socket::{Owner, Role, Socket};
-use super::socket_table::{Row, State};
+use super::socket_table::Row;
 use super::tcp_information::encode_tcp_information;
 use crate::base::{SimDuration, SimTime};
 use crate::guest::wire::Errno;
 use crate::guest::wire::events::{READABLE, WRITABLE};
+use crate::guest::wire::linux::{
+    SO_ACCEPTCONN, SO_ERROR, SO_REUSEADDR, SO_REUSEPORT, SOMAXCONN, TCP_ESTABLISHED, TCP_INFO,
+    TCP_LISTEN, TCP_SYN_SENT,
+};
 use crate::guest::wire::{
     self, Accepted, Arrival, Protocol, QueuedBytes, Reply, SocketAddress, SocketId, SocketRequest,
     SocketState,
 };
 
-/// `somaxconn`
-const MAX_BACKLOG: u32 = 4_096;
 /// How long a closed socket waits for the end of its peer, and then keeps its port in TIME_WAIT.
 const LINGER_TIME: SimDuration = SimDuration::from_secs(60);
 const LOOPBACK_LATENCY: SimDuration = SimDuration::from_us(25);
@@ -127,9 +129,9 @@ impl Sockets {
                     .map(|one| one.remote)
                     .unwrap_or_default(),
                 state: match socket.phase() {
-                    Phase::Closed => socket.is_listening().then_some(State::Listening)?,
-                    Phase::Open => State::Established,
-                    Phase::Connecting | Phase::Accepting => State::Connecting,
+                    Phase::Closed => socket.is_listening().then_some(TCP_LISTEN)?,
+                    Phase::Open => TCP_ESTABLISHED,
+                    Phase::Connecting | Phase::Accepting => TCP_SYN_SENT,
                 },
                 inode,
             })
@@ -282,9 +284,9 @@ impl Sockets {
                 reply.done()
             }
             SocketRequest::GetOption { level, name, reply } => reply.with(match (level, name) {
-                options::ERROR => options::encode_error(socket.error.take()),
-                options::IS_LISTENING => i32::from(socket.is_listening()).to_le_bytes().to_vec(),
-                options::INFORMATION => encode_tcp_information(socket),
+                SO_ERROR => options::encode_error(socket.error.take()),
+                SO_ACCEPTCONN => i32::from(socket.is_listening()).to_le_bytes().to_vec(),
+                TCP_INFO => encode_tcp_information(socket),
                 other => socket.options.get(other)?,
             }),
             SocketRequest::CountBytes { .. } if socket.is_listening() => return Err(Errno::INVAL),
@@ -506,7 +508,7 @@ impl Sockets {
         let overlaps = |other| covers(other, address) || covers(address, other);
         let can_share = |other: &Socket| {
             let both_have = |name| options.is_on(name) && other.options.is_on(name);
-            both_have(REUSE_PORT) || both_have(REUSE_ADDRESS) && !other.is_listening()
+            both_have(SO_REUSEPORT) || both_have(SO_REUSEADDR) && !other.is_listening()
         };
 
         let is_used = self.by_id.iter().any(|(other_id, other)| {
@@ -544,7 +546,7 @@ impl Sockets {
     }
 
     fn listen(&mut self, id: SocketId, wanted: u32, now: SimTime) -> Result<(), Errno> {
-        let wanted = wanted.min(MAX_BACKLOG) as usize;
+        let wanted = wanted.min(SOMAXCONN) as usize;
 
         match &mut self.get(id).role {
             Role::Idle => {}
@@ -707,7 +709,7 @@ fn find_wait(socket: &Socket, now: SimTime) -> Option<((u16, [bool; 2]), SimTime
 }
 
 fn read_reuse(options: &Options) -> [bool; 2] {
-    [REUSE_ADDRESS, REUSE_PORT].map(|name| options.is_on(name))
+    [SO_REUSEADDR, SO_REUSEPORT].map(|name| options.is_on(name))
 }
 
 fn list_keys_of_port(port: u16) -> RangeInclusive<(u16, [bool; 2])> {

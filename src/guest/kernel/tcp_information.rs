@@ -1,8 +1,11 @@
 //! The value of `TCP_INFO` (`struct tcp_info` in `linux/tcp.h`). Fields that the model lacks are 0.
 
 use super::connection::Phase;
-use super::options::MAX_SEGMENT;
 use super::socket::{Role, Socket};
+use crate::guest::wire::linux::{
+    TCP_CLOSE, TCP_CLOSE_WAIT, TCP_CLOSING, TCP_ESTABLISHED, TCP_FIN_WAIT1, TCP_FIN_WAIT2,
+    TCP_LAST_ACK, TCP_LISTEN, TCP_MAXSEG, TCP_SYN_RECV, TCP_SYN_SENT,
+};
 
 /// The size that glibc declares.
 const BYTES: usize = 104;
@@ -18,9 +21,9 @@ const ROUND_TRIP_US: usize = 68;
 
 pub(super) fn encode_tcp_information(socket: &Socket) -> Vec<u8> {
     let mut bytes = vec![0; BYTES];
-    bytes[STATE] = find_state(socket) as u8;
+    bytes[STATE] = find_state(socket);
 
-    let segment = socket.options.number(MAX_SEGMENT);
+    let segment = socket.options.number(TCP_MAXSEG);
     let words = match &socket.role {
         Role::Idle => Vec::new(),
         // A listener reuses two fields.
@@ -48,36 +51,22 @@ pub(super) fn encode_tcp_information(socket: &Socket) -> Vec<u8> {
     bytes
 }
 
-/// `netinet/tcp.h`
-enum State {
-    Established = 1,
-    SynSent = 2,
-    SynReceived = 3,
-    FinWait1 = 4,
-    FinWait2 = 5,
-    Closed = 7,
-    CloseWait = 8,
-    LastAck = 9,
-    Listening = 10,
-    Closing = 11,
-}
-
-fn find_state(socket: &Socket) -> State {
+fn find_state(socket: &Socket) -> u8 {
     let one = match &socket.role {
-        Role::Idle => return State::Closed,
-        Role::Listener { .. } => return State::Listening,
+        Role::Idle => return TCP_CLOSE,
+        Role::Listener { .. } => return TCP_LISTEN,
         Role::Stream(one) => one,
     };
 
     match (one.phase, one.output.has_ended, one.input.has_ended) {
-        (Phase::Connecting, ..) => State::SynSent,
-        (Phase::Accepting, ..) => State::SynReceived,
-        (Phase::Closed, ..) => State::Closed,
-        (Phase::Open, false, false) => State::Established,
-        (Phase::Open, false, true) => State::CloseWait,
-        (Phase::Open, true, false) if one.awaits_peer() => State::FinWait1,
-        (Phase::Open, true, false) => State::FinWait2,
-        (Phase::Open, true, true) if one.has_ended_first => State::Closing,
-        (Phase::Open, true, true) => State::LastAck,
+        (Phase::Connecting, ..) => TCP_SYN_SENT,
+        (Phase::Accepting, ..) => TCP_SYN_RECV,
+        (Phase::Closed, ..) => TCP_CLOSE,
+        (Phase::Open, false, false) => TCP_ESTABLISHED,
+        (Phase::Open, false, true) => TCP_CLOSE_WAIT,
+        (Phase::Open, true, false) if one.awaits_peer() => TCP_FIN_WAIT1,
+        (Phase::Open, true, false) => TCP_FIN_WAIT2,
+        (Phase::Open, true, true) if one.has_ended_first => TCP_CLOSING,
+        (Phase::Open, true, true) => TCP_LAST_ACK,
     }
 }

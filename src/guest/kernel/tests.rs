@@ -3,11 +3,13 @@
 use std::collections::VecDeque;
 use std::net::Ipv4Addr;
 
-use super::options::{self, OptionName};
 use super::segment::Segment;
 use super::sockets::Sockets;
 use crate::base::{Draw, RandomStream, RandomStreamId, Seed, SimDuration, SimTime};
 use crate::guest::wire::Errno;
+use crate::guest::wire::linux::{
+    OptionName, SO_KEEPALIVE, SO_RCVBUF, SO_SNDBUF, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_USER_TIMEOUT,
+};
 use crate::guest::wire::{
     self, News, Protocol, SocketAddress, SocketId, SocketRequest, TypedRequest, requests,
 };
@@ -130,8 +132,8 @@ fn streams_arrive_whole_despite_losses_and_duplicates() {
     for seed in 0..40 {
         let mut draws = create_draws(seed);
         let mut pair = Pair::new([7, 1_448, 16_384][seed as usize % 3]);
-        pair.set_option(1, options::RECEIVE_BUFFER, 1);
-        pair.set_option(0, options::SEND_BUFFER, 1);
+        pair.set_option(1, SO_RCVBUF, 1);
+        pair.set_option(0, SO_SNDBUF, 1);
         pair.accept();
 
         let size = if seed % 3 == 0 { 300 } else { 20_000 };
@@ -240,17 +242,13 @@ fn reader_that_does_not_read_stops_the_writer() {
 fn silent_peer_times_out_as_on_linux() {
     assert_eq!(Pair::new(1).count_seconds_of_silence(), 127);
 
-    let keepalive = [
-        (options::KEEPALIVE, 1),
-        (options::KEEPALIVE_IDLE, 10),
-        (options::KEEPALIVE_INTERVAL, 2),
-    ];
-    let with_user_timeout = |ms| [&keepalive[..], &[(options::USER_TIMEOUT, ms)]].concat();
+    let keepalive = [(SO_KEEPALIVE, 1), (TCP_KEEPIDLE, 10), (TCP_KEEPINTVL, 2)];
+    let with_user_timeout = |ms| [&keepalive[..], &[(TCP_USER_TIMEOUT, ms)]].concat();
 
     let cases: [(&[_], &[u8], u64); 5] = [
         // Linux documents 924.6 s for a round trip of 0.
         (&[], b"a", 926),
-        (&[(options::USER_TIMEOUT, 5_000)], b"a", 5),
+        (&[(TCP_USER_TIMEOUT, 5_000)], b"a", 5),
         (&keepalive, b"", 10 + 9 * 2 - 1),
         (&with_user_timeout(1_000), b"", 10 + 2 - 1),
         (&with_user_timeout(40_000), b"", 40 - 1),
@@ -438,7 +436,7 @@ fn closed_port_refuses_a_datagram_once() {
 fn reset_is_not_followed_by_a_timeout() {
     let mut pair = Pair::new(100);
     pair.accept();
-    pair.set_option(0, options::USER_TIMEOUT, 100);
+    pair.set_option(0, TCP_USER_TIMEOUT, 100);
 
     // The peer closes with unread bytes, which it has not acknowledged.
     pair.call(

@@ -5,14 +5,10 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
+use crate::guest::wire::linux::{EM_X86_64, ET_DYN, PT_LOAD};
+
 /// A little-endian ELF file with 64 bits.
 pub(super) const MAGIC: &[u8] = b"\x7fELF\x02\x01";
-const X86_64: u64 = 62;
-const ET_DYN: u64 = 3;
-
-pub(super) const PT_LOAD: u64 = 1;
-pub(super) const PT_DYNAMIC: u64 = 2;
-pub(super) const PT_INTERP: u64 = 3;
 
 const HEADER_BYTES: u64 = 64;
 const SEGMENT_HEADER_BYTES: u64 = 56;
@@ -45,7 +41,7 @@ impl Elf {
     pub(super) fn open(path: &Path) -> Option<Self> {
         let file = File::open(path).ok()?;
         let header = read_bytes(&file, 0, HEADER_BYTES)?;
-        if !header.starts_with(MAGIC) || read_number(&header[0x12..0x14]) != X86_64 {
+        if !header.starts_with(MAGIC) || read_number(&header[0x12..0x14]) != EM_X86_64 {
             return None;
         }
 

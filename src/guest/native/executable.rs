@@ -6,13 +6,12 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Mutex;
 
-use super::elf::{Elf, MAGIC, PT_DYNAMIC, PT_INTERP, PT_LOAD, read_bytes, read_number};
+use super::elf::{Elf, MAGIC, read_bytes, read_number};
 use super::go;
 use crate::guest::Inspection;
 use crate::guest::wire::image::{Image, Segment};
+use crate::guest::wire::linux::{DT_STRSZ, DT_STRTAB, PT_DYNAMIC, PT_INTERP, PT_LOAD};
 
-const DT_STRTAB: u64 = 5;
-const DT_STRSZ: u64 = 10;
 /// The path of the loader and the dynamic section are shorter.
 const MAX_SEGMENT_BYTES: u64 = 4_096;
 const MAX_NAMES_BYTES: u64 = 1 << 20;

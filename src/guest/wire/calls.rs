@@ -119,7 +119,7 @@ macro_rules! with_system_calls {
                 simulated(folders::rename(&from, &to, flags));
             87 unlink(path: Path) simulated(folders::remove(&path, 0));
             263 unlinkat(path: PathAt, flags: Flags) simulated(folders::remove(&path, flags));
-            84 rmdir(path: Path) simulated(folders::remove(&path, kernel::AT_REMOVEDIR));
+            84 rmdir(path: Path) simulated(folders::remove(&path, linux::AT_REMOVEDIR));
             89 readlink(path: Path, buffer: IntBytes) simulated(paths::read_link(&path, buffer));
             267 readlinkat(path: PathAt, buffer: IntBytes)
                 simulated(paths::read_link(&path, buffer));
@@ -133,7 +133,7 @@ macro_rules! with_system_calls {
             4 stat(path: Path, status: Pointer<FileStatus>)
                 simulated(status::stat(&path, 0, status));
             6 lstat(path: Path, status: Pointer<FileStatus>)
-                simulated(status::stat(&path, kernel::AT_SYMLINK_NOFOLLOW, status));
+                simulated(status::stat(&path, linux::AT_SYMLINK_NOFOLLOW, status));
             5 fstat(file: OpenFile, status: Pointer<FileStatus>)
                 simulated(status::stat(&file, 0, status));
             262 newfstatat(path: PathOrFile, status: Pointer<FileStatus>, flags: Flags)
@@ -154,7 +154,7 @@ macro_rules! with_system_calls {
             92 chown(path: Path, user: i32, group: i32)
                 simulated(attributes::change_owner(&path, [user, group], 0));
             94 lchown(path: Path, user: i32, group: i32)
-                simulated(attributes::change_owner(&path, [user, group], kernel::AT_SYMLINK_NOFOLLOW));
+                simulated(attributes::change_owner(&path, [user, group], linux::AT_SYMLINK_NOFOLLOW));
             93 fchown(file: OpenFile, user: i32, group: i32)
                 simulated(attributes::change_owner(&file, [user, group], 0));
             260 fchownat(path: PathAt, user: i32, group: i32, flags: Flags)
@@ -170,11 +170,11 @@ macro_rules! with_system_calls {
             95 umask(mask: Mode) forwarded;
             191 getxattr(path: Path) simulated(attributes::read_extended(&path, 0));
             192 lgetxattr(path: Path)
-                simulated(attributes::read_extended(&path, kernel::AT_SYMLINK_NOFOLLOW));
+                simulated(attributes::read_extended(&path, linux::AT_SYMLINK_NOFOLLOW));
             193 fgetxattr(file: OpenFile) simulated(attributes::read_extended(&file, 0));
             194 listxattr(path: Path) simulated(attributes::read_extended(&path, 0));
             195 llistxattr(path: Path)
-                simulated(attributes::read_extended(&path, kernel::AT_SYMLINK_NOFOLLOW));
+                simulated(attributes::read_extended(&path, linux::AT_SYMLINK_NOFOLLOW));
             196 flistxattr(file: OpenFile) simulated(attributes::read_extended(&file, 0));
             188 setxattr() fails(OPNOTSUPP);
             189 lsetxattr() fails(OPNOTSUPP);

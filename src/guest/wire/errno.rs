@@ -68,6 +68,7 @@ declare_errors! {
     CONNREFUSED = 111,
     ALREADY = 114,
     INPROGRESS = 115,
+    DQUOT = 122,
     /// As in the kernel, this means `INTR` unless the signal's handler has `SA_RESTART`.
     RESTART = 512,
 }

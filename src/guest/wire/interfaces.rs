@@ -2,6 +2,7 @@
 //! netlink.
 
 use super::alloc::vec::Vec;
+use super::linux::{ARPHRD_ETHER, ARPHRD_LOOPBACK, IFF_LOOPBACK, IFF_RUNNING, IFF_UP};
 
 pub(crate) struct Interface {
     pub(crate) index: u32,
@@ -17,16 +18,13 @@ pub(crate) struct Interface {
 
 /// `address` is that of the host, or 0 for a node without a network.
 pub(crate) fn list_interfaces(address: u32) -> Vec<Interface> {
-    const UP_AND_RUNNING: u32 = 0x41;
-    const LOOPBACK: u32 = 0x8;
-
     let [a, b, c, d] = address.to_be_bytes();
     let mut interfaces = Vec::from([
         Interface {
             index: 1,
             name: "lo",
-            kind: 772,
-            flags: UP_AND_RUNNING | LOOPBACK,
+            kind: ARPHRD_LOOPBACK,
+            flags: IFF_UP | IFF_RUNNING | IFF_LOOPBACK,
             address: 0x7f00_0001,
             prefix_bits: 16,
             hardware_address: [0; 6],
@@ -35,8 +33,8 @@ pub(crate) fn list_interfaces(address: u32) -> Vec<Interface> {
         Interface {
             index: 2,
             name: "eth0",
-            kind: 1,
-            flags: UP_AND_RUNNING,
+            kind: ARPHRD_ETHER,
+            flags: IFF_UP | IFF_RUNNING,
             address,
             prefix_bits: 8,
             hardware_address: [2, 0, a, b, c, d],

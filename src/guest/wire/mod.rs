@@ -3,8 +3,9 @@
 //! * `requests` lists what the library asks of the simulator, which keeps the files and the sockets of a
 //!   host. `replies` ties each request to the type of its reply. This file has the values in both, and
 //!   `encoding` turns them into lines.
-//! * `calls` declares each system call, and `errno` has their errors. `interfaces` has those of
-//!   the network.
+//! * `calls` declares each system call, and `errno` has their errors. `linux` has all other constants of
+//!   Linux.
+//! * `interfaces` lists the network interfaces of a host.
 //! * `image` describes an executable.
 #![allow(dead_code, reason = "the library and the simulator each use a part")]
 
@@ -15,6 +16,7 @@ mod encoding;
 mod errno;
 pub(crate) mod image;
 pub(crate) mod interfaces;
+pub(crate) mod linux;
 mod replies;
 pub(crate) mod requests;
 
@@ -102,16 +104,12 @@ pub(crate) mod ipv6 {
     }
 }
 
-/// The bits of `poll` and `epoll`.
+/// The events of `poll` and `epoll` that always occur together.
 pub(crate) mod events {
-    pub(crate) const IN: u32 = 0x1;
-    pub(crate) const OUT: u32 = 0x4;
-    pub(crate) const ERROR: u32 = 0x8;
-    pub(crate) const HANGUP: u32 = 0x10;
-    /// With `POLLRDNORM` and `POLLWRNORM`.
-    pub(crate) const READABLE: u32 = IN | 0x40;
-    pub(crate) const WRITABLE: u32 = OUT | 0x100;
-    pub(crate) const END_OF_INPUT: u32 = 0x2000;
+    use super::linux::{POLLIN, POLLOUT, POLLRDNORM, POLLWRNORM};
+
+    pub(crate) const READABLE: u32 = POLLIN | POLLRDNORM;
+    pub(crate) const WRITABLE: u32 = POLLOUT | POLLWRNORM;
 }
 
 /// The device and the inode of a real file. They differ between runs, so they may only be compared.

@@ -14,6 +14,7 @@ use super::folder::OwnFolder;
 use super::real_files::{convert_name, identify, make_node, set_mode, symlink, write_content};
 use crate::base::Draw;
 use crate::guest::scratch::remove_folder;
+use crate::guest::wire::linux::S_IRWXU;
 use spared::SparedFiles;
 
 impl Disk {
@@ -108,11 +109,9 @@ impl Disk {
 
 /// True if the real file has the durable content, or if the real folder can get other entries.
 fn is_reusable(file: &File) -> bool {
-    const ALL_RIGHTS_OF_OWNER: u32 = 0o700;
-
     match file.mode >> 12 {
         REGULAR => file.unsynced.is_empty() && file.failed.is_empty(),
-        FOLDER => file.mode & ALL_RIGHTS_OF_OWNER == ALL_RIGHTS_OF_OWNER,
+        FOLDER => file.mode & S_IRWXU == S_IRWXU,
         _ => false,
     }
 }

@@ -6,10 +6,11 @@ use core::ffi::CStr;
 use core::marker::PhantomData;
 
 use crate::descriptors::check_access;
-use crate::kernel::{AT_FDCWD, Errno, Result};
+use crate::kernel::{Errno, Result};
 use crate::layouts::{CloneArguments, Plain};
 use crate::paths::Place;
 use crate::pointer::{self, Buffer, Buffers};
+use crate::wire::linux::AT_FDCWD;
 use crate::{sockets, structures};
 
 /// Linux permits no more open files.

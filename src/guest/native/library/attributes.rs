@@ -7,10 +7,9 @@ use crate::link::request_file;
 use crate::model::clock::{ClockKind, MICROSECOND, SECOND};
 use crate::paths::{self, Place};
 use crate::pointer::Pointer;
+use crate::wire::linux::{AT_EMPTY_PATH, UTIME_NOW, UTIME_OMIT};
 use crate::wire::{SAME_TIME, USER, requests};
 use crate::{host, time};
-
-const AT_EMPTY_PATH: usize = 0x1000;
 
 pub(crate) fn change_mode(place: &Place, mode: u32) -> Result {
     let status = find_writable(place, 0)?;
@@ -55,9 +54,6 @@ pub(crate) fn utimes(place: &Place, times: Pointer<'_, [Time; 2]>) -> Result {
 
 /// Only the simulator has the times. `times` has those of access and modification, or else both are now.
 pub(crate) fn change_times(place: &Place, times: Option<[Time; 2]>, flags: usize) -> Result {
-    const UTIME_NOW: i64 = (1 << 30) - 1;
-    const UTIME_OMIT: i64 = (1 << 30) - 2;
-
     let now = time::read_clock(ClockKind::Wall);
     let convert = |[seconds, nanos]: Time| match nanos {
         UTIME_NOW => Ok(now),

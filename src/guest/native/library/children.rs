@@ -4,15 +4,17 @@ use crate::kernel::{self, Errno, Result};
 use crate::layouts::{SignalInformation, Usage};
 use crate::model::family::Member;
 use crate::model::scheduler::{ThreadId, Wait, Wakeup};
-use crate::model::signals::{CHILD_HAS_EXITED, CHILD_WAS_KILLED, SIGCHLD, SIGKILL};
 use crate::model::spin::Poll;
 use crate::pointer::Pointer;
-use crate::signals::{self, SIG_IGN};
+use crate::signals;
 use crate::state::{Process, with};
 use crate::threads;
 use crate::wire::Signal;
+use crate::wire::linux::{
+    CLD_EXITED, CLD_KILLED, P_ALL, P_PGID, P_PID, SA_NOCLDWAIT, SIG_IGN, SIGCHLD, SIGKILL, WNOHANG,
+    WNOWAIT,
+};
 
-const WNOHANG: i32 = 1;
 /// The target that selects all children.
 const ANY: i32 = -1;
 
@@ -39,11 +41,6 @@ pub(crate) fn waitid(
     options: i32,
     usage: Pointer<'_, Usage>,
 ) -> Result {
-    const P_ALL: i32 = 0;
-    const P_PID: i32 = 1;
-    const P_PGID: i32 = 2;
-    const WNOWAIT: i32 = 0x0100_0000;
-
     let target = match (kind, id) {
         (P_ALL, _) => ANY,
         (P_PID, 1..) => id,
@@ -69,8 +66,6 @@ pub(crate) fn add_status(process: &mut Process, signal: &mut Signal) {
 
 /// A parent that ignores SIGCHLD never waits for its children.
 pub(crate) fn forget_ignored_children(process: &mut Process) {
-    const SA_NOCLDWAIT: u64 = 2;
-
     let action = *process.find_action(SIGCHLD);
     if action.handler == SIG_IGN || action.flags & SA_NOCLDWAIT != 0 {
         while let Ok(Some(_)) = find_ended_child(process, ANY, true) {}
@@ -79,8 +74,8 @@ pub(crate) fn forget_ignored_children(process: &mut Process) {
 
 fn create_signal(child: ThreadId, status: i32) -> Signal {
     let (code, value) = match status & 0x7f {
-        0 => (CHILD_HAS_EXITED, status >> 8),
-        signal => (CHILD_WAS_KILLED, signal),
+        0 => (CLD_EXITED, status >> 8),
+        signal => (CLD_KILLED, signal),
     };
 
     Signal {

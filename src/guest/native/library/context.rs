@@ -11,28 +11,16 @@ use crate::pointer::{Kept, Pointer};
 use crate::processes::StackTop;
 use crate::structures::CloneRequest;
 use crate::wire::calls::numbers as nr;
-
-// The positions of the registers in `mcontext_t`.
-const R8: usize = 0;
-const R9: usize = 1;
-const R10: usize = 2;
-const RDI: usize = 8;
-const RSI: usize = 9;
-const RDX: usize = 12;
-const RAX: usize = 13;
-const RCX: usize = 14;
-const RSP: usize = 15;
-const RIP: usize = 16;
-const FLAGS: usize = 17;
-/// The code, the number and the address of the last fault follow from here.
-const FIRST_OF_FAULT: usize = 19;
+use crate::wire::linux::{
+    ARCH_SET_FS, FP_XSTATE_MAGIC1, REG_EFL, REG_ERR, REG_R8, REG_R9, REG_R10, REG_RAX, REG_RCX,
+    REG_RDI, REG_RDX, REG_RIP, REG_RSI, REG_RSP,
+};
 
 /// Enough for AVX-512. A program gets no permission for AMX.
 const MAX_VECTOR_BYTES: usize = 4_096;
 /// The area of `fxsave`, whose end says whether that of `xsave` follows.
 const LEGACY_VECTOR_BYTES: usize = 512;
 const OFFSET_OF_EXTENSION: usize = 464;
-const EXTENSION_MARK: u32 = 0x4650_5853;
 
 /// A function may use so many bytes below its stack pointer.
 pub(crate) const RED_ZONE_BYTES: usize = 128;
@@ -63,7 +51,7 @@ pub(crate) fn prepare(storage: usize, has_wrfsbase: bool) {
 
 /// Returns the stack pointer of the code that a real signal has interrupted.
 pub(crate) fn find_stack_pointer(saved: &SignalContext) -> usize {
-    saved.registers[RSP]
+    saved.registers[REG_RSP]
 }
 
 impl Context {
@@ -76,7 +64,7 @@ impl Context {
         // SAFETY: a frame has at least the area of `fxsave`.
         let extension = unsafe { Pointer::<[u32; 4]>::new(saved.vectors + OFFSET_OF_EXTENSION) };
         (self.vector_bytes, self.vector_parts) = match extension.read() {
-            Ok([EXTENSION_MARK, size, low, high]) => {
+            Ok([FP_XSTATE_MAGIC1, size, low, high]) => {
                 (size as usize, u64::from(high) << 32 | u64::from(low))
             }
             _ => (LEGACY_VECTOR_BYTES, 0),
@@ -90,41 +78,42 @@ impl Context {
 
     /// The details would show whether the simulator has stepped the thread.
     pub(crate) fn forget_last_fault(&mut self) {
-        self.saved.registers[FIRST_OF_FAULT..].fill(0);
+        self.saved.registers[REG_ERR..].fill(0);
     }
 
     /// Returns the number and the arguments of a system call.
     pub(crate) fn read_call(&self) -> (usize, [usize; 6]) {
         let registers = &self.saved.registers;
-        let arguments = [RDI, RSI, RDX, R10, R8, R9].map(|index| registers[index]);
-        (registers[RAX], arguments)
+        let arguments =
+            [REG_RDI, REG_RSI, REG_RDX, REG_R10, REG_R8, REG_R9].map(|index| registers[index]);
+        (registers[REG_RAX], arguments)
     }
 
     pub(crate) fn set_result(&mut self, result: Result) {
-        self.saved.registers[RAX] = kernel::encode_result(result).cast_unsigned();
+        self.saved.registers[REG_RAX] = kernel::encode_result(result).cast_unsigned();
     }
 
     pub(crate) fn next_instruction(&self) -> usize {
-        self.saved.registers[RIP]
+        self.saved.registers[REG_RIP]
     }
 
     pub(crate) fn skip(&mut self, bytes: usize) {
-        self.saved.registers[RIP] += bytes;
+        self.saved.registers[REG_RIP] += bytes;
     }
 
     /// The thread must have just made a system call, whose result is not set.
     pub(crate) fn repeat_call(&mut self) {
-        self.saved.registers[RIP] -= SYSCALL_BYTES;
+        self.saved.registers[REG_RIP] -= SYSCALL_BYTES;
     }
 
     pub(crate) fn stack_pointer(&self) -> usize {
-        self.saved.registers[RSP]
+        self.saved.registers[REG_RSP]
     }
 
     /// Continues as the child of `clone`.
     pub(crate) fn follow_request(&mut self, request: &CloneRequest) {
         if request.stack() != 0 {
-            self.saved.registers[RSP] = request.stack();
+            self.saved.registers[REG_RSP] = request.stack();
         }
         self.storage = request.find_storage().unwrap_or(self.storage);
     }
@@ -145,15 +134,15 @@ impl Context {
         let size = match read(0).ok().filter(|byte| *byte == 0x0f).map(|_| read(1)) {
             Some(Ok(0x31)) => 2,
             Some(Ok(0x01)) if read(2) == Ok(0xf9) => {
-                self.saved.registers[RCX] = 0;
+                self.saved.registers[REG_RCX] = 0;
                 3
             }
             _ => return false,
         };
 
         let cycles = read_cycles() as usize;
-        self.saved.registers[RAX] = cycles & 0xffff_ffff;
-        self.saved.registers[RDX] = cycles >> 32;
+        self.saved.registers[REG_RAX] = cycles & 0xffff_ffff;
+        self.saved.registers[REG_RDX] = cycles >> 32;
         self.skip(size);
         true
     }
@@ -192,13 +181,13 @@ impl Context {
         }
 
         let registers = &mut self.saved.registers;
-        registers[RDI] = information.signal as usize;
-        registers[RSI] = details;
-        registers[RDX] = saved;
-        registers[RAX] = 0;
-        registers[RSP] = frame;
-        registers[RIP] = action.handler;
-        registers[FLAGS] &= !CLEARED_FLAGS;
+        registers[REG_RDI] = information.signal as usize;
+        registers[REG_RSI] = details;
+        registers[REG_RDX] = saved;
+        registers[REG_RAX] = 0;
+        registers[REG_RSP] = frame;
+        registers[REG_RIP] = action.handler;
+        registers[REG_EFL] &= !CLEARED_FLAGS;
         self.reset_floating_point();
     }
 
@@ -211,7 +200,10 @@ impl Context {
         // SAFETY: the frame is still on the stack of the program.
         unsafe { self.load(&saved) };
         self.storage = storage;
-        Ok(((saved.blocked, saved.signal_stack), saved.registers[RAX]))
+        Ok((
+            (saved.blocked, saved.signal_stack),
+            saved.registers[REG_RAX],
+        ))
     }
 
     /// Leaves the library. `rt_sigreturn` would do the same, and double the cost of a trap.
@@ -277,8 +269,6 @@ impl Context {
 }
 
 fn set_storage(storage: usize) {
-    const ARCH_SET_FS: usize = 0x1002;
-
     if STORAGE.load(Relaxed) == storage {
         return;
     }
@@ -289,7 +279,7 @@ fn set_storage(storage: usize) {
         if HAS_WRFSBASE.load(Relaxed) {
             asm!("wrfsbase {}", in(reg) storage, options(nostack, preserves_flags));
         } else {
-            let _ = kernel::syscall(nr::arch_prctl, [ARCH_SET_FS, storage]);
+            let _ = kernel::syscall(nr::arch_prctl, [ARCH_SET_FS as usize, storage]);
         }
     }
 }

@@ -7,18 +7,12 @@ use crate::layouts::{SignalAction, SignalInformation};
 use crate::model::signals::to_set;
 use crate::pointer::Pointer;
 use crate::processes;
-use crate::signals::{self, SIG_DFL, SIG_IGN};
+use crate::signals;
 use crate::state::{Process, with};
-
-pub(crate) const SA_ONSTACK: u64 = 0x0800_0000;
-const SA_RESTART: u64 = 0x1000_0000;
-pub(crate) const SA_NODEFER: u64 = 0x4000_0000;
-const SA_RESETHAND: u64 = 0x8000_0000;
-
-const SS_ONSTACK: usize = 1;
-const SS_DISABLE: usize = 2;
-const SS_AUTODISARM: usize = 1 << 31;
-const MIN_STACK_BYTES: usize = 2_048;
+use crate::wire::linux::{
+    MINSIGSTKSZ, SA_NODEFER, SA_ONSTACK, SA_RESETHAND, SA_RESTART, SIG_DFL, SIG_IGN, SS_AUTODISARM,
+    SS_DISABLE, SS_ONSTACK,
+};
 
 /// The stack of `sigaltstack`. Its size is 0 if the thread has none.
 #[derive(Clone, Copy, Default)]
@@ -46,7 +40,7 @@ impl SignalStack {
 
         match flags as u32 as usize & !SS_AUTODISARM {
             SS_DISABLE => Ok(SignalStack::default()),
-            0 | SS_ONSTACK if size < MIN_STACK_BYTES => Err(Errno::NOMEM),
+            0 | SS_ONSTACK if size < MINSIGSTKSZ => Err(Errno::NOMEM),
             0 | SS_ONSTACK => Ok(SignalStack {
                 start,
                 size,

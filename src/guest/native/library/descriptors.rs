@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::cell::{Cell, OnceCell};
 
 use crate::call::Call;
-use crate::kernel::{self, Errno, O_NONBLOCK, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::{FileStatus, FileType};
 use crate::model::epoll::{EpollSet, SocketStates};
 use crate::model::output::OutputStream;
@@ -18,6 +18,11 @@ use crate::model::timers::TimerId;
 use crate::signal_descriptors::SignalSet;
 use crate::state::{Process, with};
 use crate::structures::Word;
+use crate::wire::linux::{
+    CLOSE_RANGE_CLOEXEC, F_DUPFD, F_DUPFD_CLOEXEC, F_GETFL, F_NOTIFY, F_SETFL, F_SETLEASE,
+    F_SETOWN, F_SETOWN_EX, FIONREAD, O_NONBLOCK, SIOCOUTQ, STDERR_FILENO, TCGETS, TCGETS2,
+    TIOCGWINSZ,
+};
 use crate::wire::{Identity, SocketId, requests};
 use crate::{interfaces, link, locks, opening, paths, readiness, sockets};
 
@@ -100,10 +105,8 @@ impl Process {
     /// Runtimes write each line to a terminal at once, so a kill loses no assertion. Tools such as
     /// `jq` would colour their standard streams.
     pub(crate) fn poses_as_terminal(&self, descriptor: i32) -> bool {
-        const STDERR: i32 = 2;
-
         let file = self.descriptors.files.get(&descriptor);
-        descriptor > STDERR && file.is_some_and(|file| file.is_sdk_output.get())
+        descriptor > STDERR_FILENO && file.is_some_and(|file| file.is_sdk_output.get())
     }
 
     /// Call this function before the process loses its memory, which may have unwritten assertions.
@@ -316,13 +319,11 @@ pub(crate) fn replace(call: &Call, from: i32, to: i32) -> Result {
 }
 
 pub(crate) fn close_range(first: u32, last: u32, flags: u32) -> Result {
-    const ONLY_AT_EXEC: u32 = 4;
-
     if first > last {
         return Err(Errno::INVAL);
     }
 
-    if flags & ONLY_AT_EXEC == 0 {
+    if flags & CLOSE_RANGE_CLOEXEC == 0 {
         let known = with(|process| Vec::from_iter(process.descriptors.files.keys().copied()));
         for descriptor in known {
             if (first..=last).contains(&descriptor.cast_unsigned()) {
@@ -350,15 +351,6 @@ pub(crate) fn close_unreserved(first: u32, last: u32, flags: u32) -> Result<()> 
 }
 
 pub(crate) fn fcntl(call: &Call, descriptor: i32, command: i32, argument: Word<'_>) -> Result {
-    const F_DUPFD: i32 = 0;
-    const F_GETFL: i32 = 3;
-    const F_SETFL: i32 = 4;
-    const F_SETOWN: i32 = 8;
-    const F_SETOWN_EX: i32 = 15;
-    const F_SETLEASE: i32 = 1_024;
-    const F_NOTIFY: i32 = 1_026;
-    const F_DUPFD_CLOEXEC: i32 = 1_030;
-
     let is_file = matches!(
         with(|process| process.find_kind(descriptor))?,
         Kind::File(_)
@@ -377,10 +369,8 @@ pub(crate) fn fcntl(call: &Call, descriptor: i32, command: i32, argument: Word<'
 }
 
 pub(crate) fn ioctl(call: &Call, descriptor: i32, command: u32, argument: Word<'_>) -> Result {
-    const SIOCOUTQ: u32 = 0x5411;
-    const FIONREAD: u32 = 0x541b;
-    /// `TCGETS`, `TCGETS2` and `TIOCGWINSZ`. `isatty` looks only at their result.
-    const TESTS_FOR_TERMINAL: [u32; 3] = [0x5401, 0x802c_542a, 0x5413];
+    /// `isatty` looks only at their result.
+    const TESTS_FOR_TERMINAL: [u32; 3] = [TCGETS, TCGETS2, TIOCGWINSZ];
 
     if TESTS_FOR_TERMINAL.contains(&command)
         && with(|process| process.poses_as_terminal(descriptor))

@@ -14,11 +14,12 @@ use crate::model::clock::MICROSECOND;
 use crate::model::epoll::Event;
 use crate::model::scheduler::{Checkpoint, Interest};
 use crate::state::with;
-use crate::wire::WHOLE_FILE;
 use crate::wire::calls::{Support, find_call, numbers as nr, with_system_calls};
+use crate::wire::linux::{O_CREAT, O_TRUNC};
+use crate::wire::{WHOLE_FILE, linux};
 use crate::{
     attributes, children, delivery, descriptors, epoll, exec, files, folders, futex, groups, host,
-    kernel, limits, locks, memory, opening, paths, pointer, processes, readiness, segments,
+    limits, locks, memory, opening, paths, pointer, processes, readiness, segments,
     signal_descriptors, signals, sockets, status, syncs, threads, time, timers, transfers, user,
 };
 
@@ -61,7 +62,7 @@ fn schedule_and_execute(call: &Call, context: &mut Context) -> Result {
 /// Races and crashes depend most on the calls whose effect other processes see.
 fn classify_call(call: &Call) -> Checkpoint {
     let [first, second, third, ..] = *call.registers();
-    let classify_open = |flags| match flags & (kernel::O_CREAT | kernel::O_TRUNC) {
+    let classify_open = |flags| match flags & (O_CREAT | O_TRUNC) {
         0 => Checkpoint::SystemCall,
         _ => Checkpoint::FileChange,
     };

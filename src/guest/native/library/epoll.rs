@@ -5,11 +5,12 @@ use alloc::vec::Vec;
 use crate::call::Call;
 use crate::descriptors::Kind;
 use crate::kernel::{self, Errno, Result};
-use crate::model::epoll::{DELETE, EpollSet, Event};
+use crate::model::epoll::{EpollSet, Event};
 use crate::model::scheduler::Interest;
 use crate::pointer::{Buffer, Pointer};
 use crate::readiness::{forward_change, wait_for_descriptor, wake_after_news};
 use crate::state::with;
+use crate::wire::linux::EPOLL_CTL_DEL;
 use crate::{link, signals};
 
 pub(crate) fn create(call: &Call) -> Result {
@@ -39,7 +40,7 @@ pub(crate) fn control(
     match (set?, member?) {
         (Kind::Epoll(set), Kind::Socket(socket)) => {
             let wanted = match operation {
-                DELETE => Event::default(),
+                EPOLL_CTL_DEL => Event::default(),
                 _ => event.read()?,
             };
             change_set(set, |set| {
@@ -50,7 +51,7 @@ pub(crate) fn control(
         (_, Kind::Epoll(inner)) => {
             forward_change(call)?;
             change_set(inner, |set| {
-                set.is_nested = operation != DELETE;
+                set.is_nested = operation != EPOLL_CTL_DEL;
                 Ok(())
             })
         }

@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 use core::ffi::CStr;
 
 use crate::denials::deny;
-use crate::kernel::{self, AT_FDCWD, Errno, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::link::Link;
 use crate::model::paths::{read_interpreter, split_name};
 use crate::paths::{self, Place, terminate, translate};
-use crate::signals::SIG_IGN;
 use crate::state::{Legacy, with};
 use crate::wire::image::Image;
+use crate::wire::linux::{AT_FDCWD, O_NONBLOCK, SIG_IGN, X_OK};
 use crate::wire::{InspectedExecutable, requests};
 use crate::{futex, host, signal_descriptors, timers};
 
@@ -94,8 +94,7 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
 
 /// A server can often do without a helper that would escape the simulation.
 fn inspect_executable(path: &CStr) -> Result<Image> {
-    const EXECUTE: u32 = 1;
-    kernel::check_access(AT_FDCWD, path, EXECUTE, 0)?;
+    kernel::check_access(AT_FDCWD, path, X_OK, 0)?;
 
     let path = paths::find_real_path(path)?;
     let InspectedExecutable { refusal, image } =
@@ -185,7 +184,7 @@ fn take_list(environment: &mut Vec<&CStr>, name: &[u8], own: &[u8]) -> Vec<u8> {
 fn find_interpreter(path: &CStr) -> Option<Vec<CString>> {
     const EXECUTABLE: u32 = 0o111;
 
-    let file = kernel::open(path, kernel::O_NONBLOCK).ok()?;
+    let file = kernel::open(path, O_NONBLOCK).ok()?;
     let mut head = [0; 256];
     let size = kernel::read(file, &mut head);
     let status = kernel::get_file_status(file);

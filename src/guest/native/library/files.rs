@@ -3,12 +3,16 @@
 //! The real file is the page cache, so reads need no simulation. The simulator learns of each change,
 //! and knows what is on the disk.
 
-use crate::kernel::{self, ACCESS_MODE, Errno, O_APPEND, PAGE_BYTES, Result, SEEK_CUR};
+use crate::kernel::{self, Errno, PAGE_BYTES, Result};
 use crate::layouts::FileType;
 use crate::link::{self, request_file};
-use crate::opening::{O_DIRECT, O_DSYNC, O_SYNC, open_real_file, restore_flags};
+use crate::opening::{open_real_file, restore_flags};
 use crate::paths::Place;
 use crate::state::{Process, with};
+use crate::wire::linux::{
+    FALLOC_FL_KEEP_SIZE, O_ACCMODE, O_APPEND, O_DIRECT, O_DSYNC, O_NONBLOCK, O_RDONLY, O_SYNC,
+    O_WRONLY, SEEK_CUR, SEEK_SET,
+};
 use crate::wire::{Identity, requests};
 use crate::{host, syncs};
 
@@ -42,7 +46,7 @@ pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Pl
         return Err(Errno::FBIG);
     }
     if placement.appends && placement.offset.is_none() {
-        kernel::seek(descriptor, start, kernel::SEEK_SET)?;
+        kernel::seek(descriptor, start, SEEK_SET)?;
     }
 
     let mut written = 0;
@@ -98,7 +102,7 @@ fn report_write(
 }
 
 pub(crate) fn truncate(place: &Place, size: u64) -> Result {
-    let (descriptor, _) = open_real_file(place, kernel::O_WRONLY | kernel::O_NONBLOCK, 0)?;
+    let (descriptor, _) = open_real_file(place, O_WRONLY | O_NONBLOCK, 0)?;
     let result = change_size(descriptor, size);
 
     kernel::close(descriptor)?;
@@ -118,8 +122,6 @@ pub(crate) fn resize(descriptor: i32, size: u64) -> Result {
 
 /// Programs can do without the other modes.
 pub(crate) fn fallocate(descriptor: i32, mode: i32, offset: u64, size: u64) -> Result {
-    const KEEP_SIZE: i32 = 1;
-
     let status = kernel::get_file_status(descriptor)?;
     if size == 0 {
         return Err(Errno::INVAL);
@@ -128,14 +130,14 @@ pub(crate) fn fallocate(descriptor: i32, mode: i32, offset: u64, size: u64) -> R
 
     match status.kind() {
         FileType::Pipe => return Err(Errno::SPIPE),
-        FileType::Regular if mode & !KEEP_SIZE != 0 => return Err(Errno::OPNOTSUPP),
+        FileType::Regular if mode & !FALLOC_FL_KEEP_SIZE != 0 => return Err(Errno::OPNOTSUPP),
         FileType::Regular if offset + size > MAX_FILE_BYTES => return Err(Errno::FBIG),
         FileType::Regular => {}
         _ => return Err(Errno::NODEV),
     }
 
     let file = status.identity();
-    let keeps_size = mode == KEEP_SIZE;
+    let keeps_size = mode == FALLOC_FL_KEEP_SIZE;
     request_file(requests::Reserve {
         file,
         offset,
@@ -162,7 +164,7 @@ fn change_size(descriptor: i32, size: u64) -> Result {
 
 fn read_flags_of_writer(descriptor: i32) -> Result {
     let flags = kernel::get_status_flags(descriptor)?;
-    if flags & ACCESS_MODE == 0 {
+    if flags & O_ACCMODE == O_RDONLY {
         return Err(Errno::BADF);
     }
     Ok(flags)
@@ -171,11 +173,9 @@ fn read_flags_of_writer(descriptor: i32) -> Result {
 /// On a host, a failure of the real disk would part the real files from the simulated ones, and blame
 /// the server.
 pub(crate) fn demand_room(result: Result) -> Result {
-    const QUOTA_EXCEEDED: Errno = Errno(122);
-
     let is_real = matches!(
         result,
-        Err(Errno::NOSPC | Errno::IO | Errno::FBIG | QUOTA_EXCEEDED)
+        Err(Errno::NOSPC | Errno::IO | Errno::FBIG | Errno::DQUOT)
     );
     if is_real && host::is_simulated() {
         link::refuse_full_disk();

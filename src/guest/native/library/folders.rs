@@ -8,16 +8,14 @@ use core::mem::swap;
 
 use crate::denials::deny;
 use crate::files::demand_room;
-use crate::kernel::{self, AT_SYMLINK_NOFOLLOW, Errno, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::{FileStatus, FileType};
 use crate::link::request_file;
 use crate::model::paths::split_name;
 use crate::paths::{Place, terminate, translate};
 use crate::state::with;
+use crate::wire::linux::{AT_SYMLINK_FOLLOW, AT_SYMLINK_NOFOLLOW, RENAME_EXCHANGE};
 use crate::wire::{Entry, Identity, requests};
-
-const AT_SYMLINK_FOLLOW: usize = 0x400;
-const RENAME_EXCHANGE: usize = 2;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Change {

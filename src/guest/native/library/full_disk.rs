@@ -6,13 +6,11 @@
 
 use alloc::vec::Vec;
 
-use crate::kernel::{self, AT_FDCWD, PAGE_BYTES};
+use crate::kernel::{self, PAGE_BYTES};
 use crate::layouts::SignalInformation;
 use crate::link;
 use crate::paths::terminate;
-
-const SIGBUS: i32 = 7;
-const BUS_ADRERR: i32 = 2;
+use crate::wire::linux::{AT_FDCWD, BUS_ADRERR, O_RDONLY, SIGBUS};
 
 /// A byte of a mapped file.
 struct MappedByte<'a> {
@@ -74,7 +72,7 @@ impl<'a> MappedByte<'a> {
 
 pub(crate) fn read_maps() -> Vec<u8> {
     let mut maps = Vec::new();
-    let Ok(descriptor) = kernel::open(c"/proc/self/maps", 0) else {
+    let Ok(descriptor) = kernel::open(c"/proc/self/maps", O_RDONLY) else {
         return maps;
     };
 

@@ -8,17 +8,11 @@ use crate::model::scheduler::{Checkpoint, ThreadId, Wait, Wakeup};
 use crate::pointer::Kept;
 use crate::state::{Process, with};
 use crate::structures::{RobustList, Word};
+use crate::wire::linux::{
+    FUTEX_CLOCK_REALTIME, FUTEX_CMP_REQUEUE, FUTEX_OWNER_DIED, FUTEX_PRIVATE_FLAG, FUTEX_REQUEUE,
+    FUTEX_WAIT, FUTEX_WAIT_BITSET, FUTEX_WAITERS, FUTEX_WAKE, FUTEX_WAKE_BITSET,
+};
 use crate::{go, link, threads, time};
-
-const WAIT: i32 = 0;
-const WAKE: i32 = 1;
-const REQUEUE: i32 = 3;
-const CMP_REQUEUE: i32 = 4;
-const WAIT_BITSET: i32 = 9;
-const WAKE_BITSET: i32 = 10;
-
-const PRIVATE_FLAG: i32 = 128;
-const CLOCK_REALTIME: i32 = 256;
 
 /// For some operations, `timeout` is a count, and `mask` a value.
 pub(crate) fn futex(
@@ -29,16 +23,16 @@ pub(crate) fn futex(
     other: usize,
     mask: u32,
 ) -> Result {
-    let operation = command & !(PRIVATE_FLAG | CLOCK_REALTIME);
-    let is_shared = command & PRIVATE_FLAG == 0;
+    let operation = command & !(FUTEX_PRIVATE_FLAG | FUTEX_CLOCK_REALTIME);
+    let is_shared = command & FUTEX_PRIVATE_FLAG == 0;
     let bits = match operation {
-        WAIT_BITSET | WAKE_BITSET => mask,
+        FUTEX_WAIT_BITSET | FUTEX_WAKE_BITSET => mask,
         _ => u32::MAX,
     };
     let count = value.max(0) as usize;
 
     match operation {
-        WAIT => {
+        FUTEX_WAIT => {
             let deadline = time::read_timeout(timeout.pointer(), 1)?;
             wait(
                 (word, value),
@@ -47,15 +41,15 @@ pub(crate) fn futex(
                 (deadline, ClockKind::Monotonic),
             )
         }
-        WAIT_BITSET => {
-            let clock = match command & CLOCK_REALTIME {
+        FUTEX_WAIT_BITSET => {
+            let clock = match command & FUTEX_CLOCK_REALTIME {
                 0 => ClockKind::Monotonic,
                 _ => ClockKind::Wall,
             };
             let deadline = time::read_deadline(timeout.pointer(), clock)?;
             wait((word, value), bits, is_shared, (deadline, clock))
         }
-        WAKE | WAKE_BITSET => {
+        FUTEX_WAKE | FUTEX_WAKE_BITSET => {
             let woken = with(|process| {
                 process.node.family.changes.futexes += u64::from(is_shared);
                 go::count_wake(process);
@@ -64,8 +58,8 @@ pub(crate) fn futex(
             threads::pass_checkpoint(Checkpoint::SystemCall);
             Ok(woken)
         }
-        CMP_REQUEUE if word.read()? != mask.cast_signed() => Err(Errno::AGAIN),
-        REQUEUE | CMP_REQUEUE => with(|process| {
+        FUTEX_CMP_REQUEUE if word.read()? != mask.cast_signed() => Err(Errno::AGAIN),
+        FUTEX_REQUEUE | FUTEX_CMP_REQUEUE => with(|process| {
             let woken = wake(process, word.address(), count, bits);
             let limit = (timeout.number() as i32).max(0) as usize;
             Ok(woken + process.scheduler.requeue(word.address(), other, limit))
@@ -135,16 +129,13 @@ pub(crate) fn set_robust_list(list: RobustList) -> Result {
 /// Tells the next owner of each robust mutex of `thread` that its owner has died. The real kernel
 /// cannot do that, because the mutexes have simulated ids.
 pub(crate) fn abandon_mutexes(process: &mut Process, thread: ThreadId, list: RobustList) {
-    const HAS_WAITERS: u32 = 1 << 31;
-    const OWNER_HAS_DIED: u32 = 1 << 30;
-
     for word in list.list_words() {
         let Ok(state) = word.read() else {
             continue;
         };
 
-        if state & !(HAS_WAITERS | OWNER_HAS_DIED) == thread {
-            word.write_optional(state & HAS_WAITERS | OWNER_HAS_DIED);
+        if state & !(FUTEX_WAITERS | FUTEX_OWNER_DIED) == thread {
+            word.write_optional(state & FUTEX_WAITERS | FUTEX_OWNER_DIED);
             process.node.family.changes.futexes += 1;
             wake(process, word.address(), 1, u32::MAX);
         }

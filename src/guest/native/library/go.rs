@@ -10,10 +10,7 @@ use core::ops::Range;
 
 use crate::context::Context;
 use crate::descriptors::Kind;
-use crate::kernel::{
-    self, MAP_ANONYMOUS, MAP_FIXED_NOREPLACE, MAP_PRIVATE, O_WRONLY, PAGE_BYTES, PROT_EXEC,
-    PROT_READ, PROT_WRITE, Result,
-};
+use crate::kernel::{self, PAGE_BYTES, Result};
 use crate::model::clock::MILLISECOND;
 use crate::model::scheduler::{Slack, ThreadId, Wait};
 use crate::model::spin::StepMeter;
@@ -22,6 +19,9 @@ use crate::pointer::Kept;
 use crate::state::{Process, with};
 use crate::threads;
 use crate::wire::image::{Hook, Image, MARKS_MONITOR};
+use crate::wire::linux::{
+    MAP_ANONYMOUS, MAP_FIXED_NOREPLACE, MAP_PRIVATE, O_WRONLY, PROT_EXEC, PROT_READ, PROT_WRITE,
+};
 
 /// The longest sleep that `sysmon` chooses itself.
 const MAX_SLACK: u64 = 10 * MILLISECOND;

@@ -8,6 +8,7 @@ use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
 
 use crate::kernel;
 use crate::wire::calls::numbers;
+use crate::wire::linux::{MAP_ANONYMOUS, MAP_NORESERVE, MAP_PRIVATE, PROT_READ, PROT_WRITE};
 
 /// Only touched pages take memory. The longest line of a program needs half of this.
 const HEAP_BYTES: usize = 1 << 30;
@@ -35,11 +36,9 @@ pub(crate) fn contains(address: usize) -> bool {
 
 impl Heap {
     fn take_unused(&self, size: usize) -> Option<*mut u8> {
-        const READ_AND_WRITE: usize = 3;
-        const PRIVATE_ANONYMOUS_UNRESERVED: usize = 0x4022;
-
         if self.end.load(Relaxed) == 0 {
-            let arguments = [0, HEAP_BYTES, READ_AND_WRITE, PRIVATE_ANONYMOUS_UNRESERVED];
+            let flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
+            let arguments = [0, HEAP_BYTES, PROT_READ | PROT_WRITE, flags];
 
             // SAFETY: a mapping without a fixed address replaces nothing.
             let start = unsafe { kernel::syscall(numbers::mmap, arguments) }.ok()?;

@@ -8,6 +8,7 @@ use crate::model::scheduler::Checkpoint;
 use crate::model::spin::Poll;
 use crate::state::{self, with};
 use crate::threads;
+use crate::wire::linux::RTLD_NEXT;
 
 #[link(name = "c")]
 #[link(name = "dl")]
@@ -47,8 +48,6 @@ impl Original {
     /// # Safety
     /// The function must have this signature, and `argument` must be valid for it.
     unsafe fn call<T>(&self, argument: usize) -> T {
-        const RTLD_NEXT: isize = -1;
-
         let mut address = self.address.load(Ordering::Relaxed);
         if address.is_null() {
             // SAFETY: the name ends with a zero byte. The C library has each of these functions.

@@ -5,7 +5,6 @@ use crate::denials::{deny, refuse_call};
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::SystemInformation;
 use crate::model::clock::{ClockKind, SECOND};
-use crate::model::signals::MAX_SIGNAL;
 use crate::model::system_files::{FREE_BYTES, RELEASE, VERSION};
 use crate::paths::terminate;
 use crate::pointer::{Buffer, Pointer};
@@ -13,6 +12,10 @@ use crate::state::with;
 use crate::structures::Word;
 use crate::time;
 use crate::wire::MEMORY_BYTES;
+use crate::wire::linux::{
+    GRND_INSECURE, GRND_NONBLOCK, GRND_RANDOM, PR_GET_NAME, PR_SET_CHILD_SUBREAPER, PR_SET_NAME,
+    PR_SET_PDEATHSIG, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TSC, SIGRTMAX,
+};
 
 /// True on a host with a network and a disk. A node of Maelstrom has neither.
 pub(crate) fn is_simulated() -> bool {
@@ -24,8 +27,7 @@ pub(crate) fn count_processors() -> u32 {
 }
 
 pub(crate) fn getrandom(buffer: Buffer<'_>, flags: u32) -> Result {
-    /// `GRND_NONBLOCK`, `GRND_RANDOM` and `GRND_INSECURE`.
-    const KNOWN_FLAGS: u32 = 7;
+    const KNOWN_FLAGS: u32 = GRND_NONBLOCK | GRND_RANDOM | GRND_INSECURE;
 
     if flags & !KNOWN_FLAGS != 0 {
         return Err(Errno::INVAL);
@@ -68,19 +70,11 @@ pub(crate) fn getcpu(processor: Pointer<'_, u32>, node: Pointer<'_, u32>) -> Res
 }
 
 pub(crate) fn prctl(call: &Call, option: i32, argument: Word<'_>) -> Result {
-    const PR_SET_PDEATHSIG: i32 = 1;
-    const PR_SET_NAME: i32 = 15;
-    const PR_GET_NAME: i32 = 16;
-    const PR_SET_SECCOMP: i32 = 22;
-    const PR_SET_TSC: i32 = 26;
-    const PR_SET_CHILD_SUBREAPER: i32 = 36;
-    const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
-
     match option {
         PR_SET_SECCOMP | PR_SET_TSC | PR_SET_SYSCALL_USER_DISPATCH => {
             refuse_call("prctl", "turn off the program's sandbox")
         }
-        PR_SET_PDEATHSIG if argument.number() > MAX_SIGNAL as usize => Err(Errno::INVAL),
+        PR_SET_PDEATHSIG if argument.number() > SIGRTMAX as usize => Err(Errno::INVAL),
         PR_SET_PDEATHSIG => {
             with(|process| process.member().signal_of_orphan = argument.number() as u8);
             Ok(0)

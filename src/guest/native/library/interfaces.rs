@@ -7,20 +7,13 @@ use crate::kernel::{Errno, Result};
 use crate::state::with;
 use crate::structures::Word;
 use crate::wire::interfaces::{Interface, list_interfaces};
+use crate::wire::linux::{
+    AF_INET, IFNAMSIZ, SIOCGIFADDR, SIOCGIFBRDADDR, SIOCGIFCONF, SIOCGIFFLAGS, SIOCGIFHWADDR,
+    SIOCGIFINDEX, SIOCGIFMTU, SIOCGIFNAME, SIOCGIFNETMASK,
+};
 
 /// `struct ifreq` has a name and a value.
 type Request = [u8; 40];
-const NAME_BYTES: usize = 16;
-
-const SIOCGIFNAME: u32 = 0x8910;
-const SIOCGIFCONF: u32 = 0x8912;
-const SIOCGIFFLAGS: u32 = 0x8913;
-const SIOCGIFADDR: u32 = 0x8915;
-const SIOCGIFBRDADDR: u32 = 0x8919;
-const SIOCGIFNETMASK: u32 = 0x891b;
-const SIOCGIFMTU: u32 = 0x8921;
-const SIOCGIFHWADDR: u32 = 0x8927;
-const SIOCGIFINDEX: u32 = 0x8933;
 
 pub(crate) const COMMANDS: RangeInclusive<u32> = SIOCGIFNAME..=0x89ff;
 
@@ -43,7 +36,7 @@ pub(crate) fn describe(command: u32, argument: Word<'_>) -> Result {
     }
 
     let request: Request = argument.pointer().read()?;
-    let (name, value) = request.split_at(NAME_BYTES);
+    let (name, value) = request.split_at(IFNAMSIZ);
     let is_meant = |one: &&Interface| match command {
         SIOCGIFNAME => value.starts_with(&one.index.to_le_bytes()),
         _ => name.split(|byte| *byte == 0).next() == Some(one.name.as_bytes()),
@@ -69,12 +62,12 @@ pub(crate) fn describe(command: u32, argument: Word<'_>) -> Result {
 
 /// Returns the beginning of a `struct sockaddr_in`.
 fn encode_address(address: u32) -> Vec<u8> {
-    [[2, 0, 0, 0], address.to_be_bytes()].concat()
+    [u32::from(AF_INET).to_le_bytes(), address.to_be_bytes()].concat()
 }
 
 fn encode(interface: &Interface, value: &[u8]) -> Request {
     let mut request = [0; 40];
     request[..interface.name.len()].copy_from_slice(interface.name.as_bytes());
-    request[NAME_BYTES..][..value.len()].copy_from_slice(value);
+    request[IFNAMSIZ..][..value.len()].copy_from_slice(value);
     request
 }

@@ -12,36 +12,19 @@ use crate::model::scheduler::Interest;
 use crate::pointer::{Buffer, Buffers};
 pub(crate) use crate::wire::Errno;
 use crate::wire::calls::numbers as nr;
+use crate::wire::linux::{
+    _LINUX_CAPABILITY_VERSION_3, ADDR_NO_RANDOMIZE, AF_UNIX, AT_FDCWD, F_DUPFD, F_DUPFD_CLOEXEC,
+    F_GETFD, F_GETFL, F_GETLK, F_GETSIG, F_OFD_GETLK, F_OFD_SETLK, F_SETFD, F_SETFL, F_SETLK,
+    F_SETSIG, FUTEX_WAIT, FUTEX_WAKE, PATH_MAX, PR_CAPBSET_DROP, PR_GET_NAME, PR_SET_NAME,
+    PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TSC,
+    PR_SYS_DISPATCH_ON, PR_TSC_ENABLE, PR_TSC_SIGSEGV, SA_RESTORER, SECCOMP_MODE_FILTER,
+    SIG_SETMASK,
+};
 
 pub(crate) type Result<T = usize> = core::result::Result<T, Errno>;
 
-pub(crate) const O_WRONLY: usize = 1;
-pub(crate) const O_RDWR: usize = 2;
-pub(crate) const ACCESS_MODE: usize = 3;
-pub(crate) const O_CREAT: usize = 0o100;
-pub(crate) const O_TRUNC: usize = 0o1_000;
-pub(crate) const O_APPEND: usize = 0o2_000;
-pub(crate) const O_NONBLOCK: usize = 0o4_000;
-pub(crate) const O_CLOEXEC: usize = 0o2_000_000;
-pub(crate) const O_PATH: usize = 0o10_000_000;
-
 pub(crate) const PAGE_BYTES: usize = 4_096;
-pub(crate) const PROT_READ: usize = 1;
-pub(crate) const PROT_WRITE: usize = 2;
-pub(crate) const PROT_EXEC: usize = 4;
-pub(crate) const MAP_SHARED: usize = 1;
-pub(crate) const MAP_PRIVATE: usize = 2;
-pub(crate) const MAP_FIXED: usize = 0x10;
-pub(crate) const MAP_ANONYMOUS: usize = 0x20;
-pub(crate) const MAP_FIXED_NOREPLACE: usize = 0x10_0000;
 
-pub(crate) const AT_FDCWD: i32 = -100;
-pub(crate) const AT_SYMLINK_NOFOLLOW: usize = 0x100;
-pub(crate) const AT_REMOVEDIR: usize = 0x200;
-pub(crate) const SEEK_SET: usize = 0;
-pub(crate) const SEEK_CUR: usize = 1;
-
-pub(crate) const MAX_PATH_BYTES: usize = 4_096;
 /// `struct sockaddr_storage`
 const MAX_ADDRESS_BYTES: usize = 128;
 
@@ -131,33 +114,32 @@ integer_calls! {
     fn close(descriptor: i32) = close[descriptor];
     fn close_range(first: u32, last: u32, flags: u32) = close_range[first, last, flags];
     fn duplicate(from: i32, to: i32) = dup2[from, to];
-    /// `F_DUPFD` or `F_DUPFD_CLOEXEC`.
-    fn duplicate_to_lowest(from: i32, closes_at_exec: bool) = fcntl[from, if closes_at_exec { 1_030 } else { 0 }, 0];
-    fn get_descriptor_flags(descriptor: i32) = fcntl[descriptor, 1];
-    fn set_descriptor_flags(descriptor: i32, flags: usize) = fcntl[descriptor, 2, flags];
-    fn get_status_flags(descriptor: i32) = fcntl[descriptor, 3];
-    fn set_status_flags(descriptor: i32, flags: usize) = fcntl[descriptor, 4, flags];
-    fn set_signal_of_descriptor(descriptor: i32, signal: usize) = fcntl[descriptor, 10, signal];
-    fn get_signal_of_descriptor(descriptor: i32) = fcntl[descriptor, 11];
+    fn duplicate_to_lowest(from: i32, closes_at_exec: bool) = fcntl[from, if closes_at_exec { F_DUPFD_CLOEXEC } else { F_DUPFD }, 0];
+    fn get_descriptor_flags(descriptor: i32) = fcntl[descriptor, F_GETFD];
+    fn set_descriptor_flags(descriptor: i32, flags: usize) = fcntl[descriptor, F_SETFD, flags];
+    fn get_status_flags(descriptor: i32) = fcntl[descriptor, F_GETFL];
+    fn set_status_flags(descriptor: i32, flags: usize) = fcntl[descriptor, F_SETFL, flags];
+    fn set_signal_of_descriptor(descriptor: i32, signal: usize) = fcntl[descriptor, F_SETSIG, signal];
+    fn get_signal_of_descriptor(descriptor: i32) = fcntl[descriptor, F_GETSIG];
     fn create_event_descriptor(flags: usize) = eventfd2[0, flags];
     fn get_real_process_id() = getpid[];
     /// Takes effect at the next `execve`.
-    fn disable_address_randomization() = personality[0x0004_0000];
-    /// If the counter is not readable, `rdtsc` causes a SIGSEGV (`PR_SET_TSC`).
-    fn set_cycle_counter(is_readable: bool) = prctl[26, if is_readable { 1 } else { 2 }];
+    fn disable_address_randomization() = personality[ADDR_NO_RANDOMIZE];
+    /// If the counter is not readable, `rdtsc` causes a SIGSEGV.
+    fn set_cycle_counter(is_readable: bool) = prctl[PR_SET_TSC, if is_readable { PR_TSC_ENABLE } else { PR_TSC_SIGSEGV }];
     /// The child continues with a copy of the memory, and of the calling thread.
     fn fork() = fork[];
     fn kill(real_id: usize, signal: i32) = kill[real_id, signal];
     /// The descriptor becomes readable when the process has ended and has closed its files.
     fn open_process(real_id: usize) = pidfd_open[real_id, 0];
-    fn create_unix_socket(kind: usize) = socket[1, kind, 0];
+    fn create_unix_socket(kind: usize) = socket[AF_UNIX, kind, 0];
     fn seek(descriptor: i32, offset: u64, origin: usize) = lseek[descriptor, offset, origin];
     fn resize_file(descriptor: i32, size: u64) = ftruncate[descriptor, size];
     fn lock_file(descriptor: i32, operation: i32) = flock[descriptor, operation];
     fn change_mode_of_open_file(descriptor: i32, mode: u32) = fchmod[descriptor, mode];
     fn set_creation_mask(mask: u32) = umask[mask];
-    /// `PR_CAPBSET_DROP`. Fails with `EINVAL` behind the last capability.
-    fn forbid_capability(number: usize) = prctl[24, number];
+    /// Fails with `EINVAL` behind the last capability.
+    fn forbid_capability(number: usize) = prctl[PR_CAPBSET_DROP, number];
     fn get_real_user() = geteuid[];
     fn get_real_group() = getegid[];
     /// Waits in real time, unless the socket is ready.
@@ -209,13 +191,19 @@ path_calls! {
     fn check_access(folder: i32, path: &CStr, mode: u32, flags: usize) = faccessat2;
 }
 
-/// Makes each later system call of this thread a SIGSYS (`PR_SET_SYSCALL_USER_DISPATCH`).
+/// Makes each later system call of this thread a SIGSYS.
 pub(crate) fn trap_system_calls() -> Result {
     let begin = atropos_calls_begin as *const () as usize;
     let end = atropos_calls_end as *const () as usize;
+    let command = PR_SET_SYSCALL_USER_DISPATCH as usize;
 
     // SAFETY: the kernel only compares instruction pointers with the range.
-    unsafe { syscall(nr::prctl, [59, 1, begin, end - begin, 0]) }
+    unsafe {
+        syscall(
+            nr::prctl,
+            [command, PR_SYS_DISPATCH_ON, begin, end - begin, 0],
+        )
+    }
 }
 
 pub(crate) fn read(descriptor: i32, bytes: &mut [u8]) -> Result {
@@ -331,11 +319,12 @@ pub(crate) fn control_lock(descriptor: i32, command: LockCommand, lock: &mut Fil
 
 /// A lock belongs to a process, or to an open file.
 #[derive(Clone, Copy)]
+#[repr(i32)]
 pub(crate) enum LockCommand {
-    Test = 5,
-    Take = 6,
-    TestForFile = 36,
-    TakeForFile = 37,
+    Test = F_GETLK,
+    Take = F_SETLK,
+    TestForFile = F_OFD_GETLK,
+    TakeForFile = F_OFD_SETLK,
 }
 
 /// Does not wait.
@@ -469,19 +458,16 @@ pub(crate) fn receive_message(
 
 /// Returns the name of the process, with zeros after it.
 pub(crate) fn get_name() -> [u8; 16] {
-    const PR_GET_NAME: usize = 16;
     let mut name = [0; 16];
 
     // SAFETY: the kernel writes 16 bytes.
-    let _ = unsafe { syscall(nr::prctl, [PR_GET_NAME, address_of_mut(&mut name)]) };
+    let _ = unsafe { syscall(nr::prctl, [PR_GET_NAME as usize, address_of_mut(&mut name)]) };
     name
 }
 
 pub(crate) fn set_name(name: &CStr) -> Result {
-    const PR_SET_NAME: usize = 15;
-
     // SAFETY: the kernel only reads the name.
-    unsafe { syscall(nr::prctl, [PR_SET_NAME, address_of(name)]) }
+    unsafe { syscall(nr::prctl, [PR_SET_NAME as usize, address_of(name)]) }
 }
 
 /// Returns the address that the running thread has passed to `set_robust_list`.
@@ -496,8 +482,7 @@ pub(crate) fn get_robust_list() -> usize {
 
 /// Gives up all rights of the superuser, except those in `kept`. Bit 0 is the capability 0.
 pub(crate) fn drop_capabilities(kept: u32) -> Result {
-    const VERSION: u32 = 0x2008_0522;
-    let mut header = [VERSION, 0];
+    let mut header = [_LINUX_CAPABILITY_VERSION_3, 0];
     let mut sets = [[0u32; 3]; 2];
 
     // SAFETY: in this version, the kernel accesses a header of two integers, and two triples of sets.
@@ -518,7 +503,7 @@ pub(crate) fn view_bytes<T: Plain>(value: &T) -> &[u8] {
 }
 
 pub(crate) fn read_link(folder: i32, path: &CStr) -> Result<Vec<u8>> {
-    let mut text = alloc::vec![0; MAX_PATH_BYTES];
+    let mut text = alloc::vec![0; PATH_MAX];
     let target = address_of_mut(&mut text[..]);
     let arguments = [folder as usize, address_of(path), target, text.len()];
 
@@ -573,15 +558,19 @@ pub(crate) unsafe fn map(
 
 /// Installs a seccomp filter, which this process and its children can never remove.
 pub(crate) fn install_filter(instructions: &[u64]) -> Result {
-    const PR_SET_SECCOMP: usize = 22;
-    const PR_SET_NO_NEW_PRIVS: usize = 38;
-    const FILTER: usize = 2;
     let program = [instructions.len(), address_of(instructions)];
 
     // SAFETY: `program` has the layout of `struct sock_fprog`, which the kernel only reads.
     unsafe {
-        syscall(nr::prctl, [PR_SET_NO_NEW_PRIVS, 1])?;
-        syscall(nr::prctl, [PR_SET_SECCOMP, FILTER, address_of(&program)])
+        syscall(nr::prctl, [PR_SET_NO_NEW_PRIVS as usize, 1])?;
+        syscall(
+            nr::prctl,
+            [
+                PR_SET_SECCOMP as usize,
+                SECCOMP_MODE_FILTER,
+                address_of(&program),
+            ],
+        )
     }
 }
 
@@ -602,12 +591,22 @@ pub(crate) fn wait_on_futex(word: &AtomicU32, value: u32, timeout: Option<&Time>
     let timeout = timeout.map_or(0, address_of);
 
     // SAFETY: the kernel only reads `word` and the time.
-    unsafe { syscall(nr::futex, [address_of(word), 0, value as usize, timeout]) }
+    unsafe {
+        syscall(
+            nr::futex,
+            [
+                address_of(word),
+                FUTEX_WAIT as usize,
+                value as usize,
+                timeout,
+            ],
+        )
+    }
 }
 
 pub(crate) fn wake_futex(word: &AtomicU32) {
     // SAFETY: the address only identifies the futex.
-    let _ = unsafe { syscall(nr::futex, [address_of(word), 1, 1]) };
+    let _ = unsafe { syscall(nr::futex, [address_of(word), FUTEX_WAKE as usize, 1]) };
 }
 
 pub(crate) fn exit_process(code: i32) -> ! {
@@ -644,7 +643,6 @@ pub(crate) fn wait_for_child(real_id: usize) -> i32 {
 
 /// No real handler returns, but the kernel demands an address for that.
 pub(crate) fn set_signal_action(signal: i32, mut action: SignalAction) -> Result {
-    const SA_RESTORER: u64 = 0x0400_0000;
     action.flags |= SA_RESTORER;
 
     // SAFETY: the only handler is that of `traps`.
@@ -657,10 +655,13 @@ pub(crate) fn set_signal_action(signal: i32, mut action: SignalAction) -> Result
 }
 
 pub(crate) fn set_signal_mask(mask: u64) {
-    const SIG_SETMASK: usize = 2;
-
     // SAFETY: the kernel only reads `mask`.
-    let _ = unsafe { syscall(nr::rt_sigprocmask, [SIG_SETMASK, address_of(&mask), 0, 8]) };
+    let _ = unsafe {
+        syscall(
+            nr::rt_sigprocmask,
+            [SIG_SETMASK as usize, address_of(&mask), 0, 8],
+        )
+    };
 }
 
 /// # Safety

@@ -3,6 +3,7 @@
 
 use crate::model::scheduler::Interest;
 use crate::wire::Identity;
+use crate::wire::linux::{S_IFCHR, S_IFDIR, S_IFIFO, S_IFLNK, S_IFMT, S_IFREG, S_IFSOCK};
 
 /// # Safety
 /// The type has no padding, and each pattern of bits is a value.
@@ -250,14 +251,14 @@ impl FileStatus {
     }
 
     pub(crate) fn kind(&self) -> FileType {
-        match self.mode >> 12 {
+        match self.mode & S_IFMT {
             0 => FileType::Anonymous,
-            1 => FileType::Pipe,
-            2 => FileType::Device(self.represents),
-            4 => FileType::Folder,
-            8 => FileType::Regular,
-            10 => FileType::Link,
-            12 => FileType::Socket,
+            S_IFIFO => FileType::Pipe,
+            S_IFCHR => FileType::Device(self.represents),
+            S_IFDIR => FileType::Folder,
+            S_IFREG => FileType::Regular,
+            S_IFLNK => FileType::Link,
+            S_IFSOCK => FileType::Socket,
             _ => FileType::Disk,
         }
     }

@@ -11,43 +11,34 @@ use crate::model::clock::{MILLISECOND, split_time};
 use crate::model::scheduler::ThreadId;
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
+use crate::wire::linux::{
+    RLIM_INFINITY, RLIM_NLIMITS, RLIMIT_AS, RLIMIT_CORE, RLIMIT_DATA, RLIMIT_FSIZE, RLIMIT_MEMLOCK,
+    RLIMIT_NICE, RLIMIT_NOFILE, RLIMIT_NPROC, RLIMIT_RTPRIO, RLIMIT_SIGPENDING, RLIMIT_STACK,
+    SCHED_FIFO, SCHED_RR,
+};
 
-const FILE_SIZE: usize = 1;
-const DATA: usize = 2;
-const STACK: usize = 3;
-const CORE: usize = 4;
-const PROCESSES: usize = 6;
-pub(crate) const OPEN_FILES: usize = 7;
-const LOCKED_MEMORY: usize = 8;
-const ADDRESS_SPACE: usize = 9;
-const PENDING_SIGNALS: usize = 11;
-const NICENESS: usize = 13;
-const REAL_TIME_PRIORITY: usize = 14;
-const RESOURCES: usize = 16;
-
-const UNLIMITED: u64 = u64::MAX;
 /// The descriptors of the library lie below this limit.
 const USUAL_OPEN_FILES: u64 = 1_024;
 
 /// The values are those that most shells have.
 pub(crate) fn list_first_limits() -> Vec<[u64; 2]> {
     let find_limits = |resource| match resource {
-        STACK => [8 << 20, UNLIMITED],
-        CORE => [0, UNLIMITED],
-        PROCESSES | PENDING_SIGNALS => [65_536; 2],
-        OPEN_FILES => [USUAL_OPEN_FILES, 65_536],
-        LOCKED_MEMORY => [8 << 20; 2],
-        NICENESS | REAL_TIME_PRIORITY => [0; 2],
-        _ => [UNLIMITED; 2],
+        RLIMIT_STACK => [8 << 20, RLIM_INFINITY],
+        RLIMIT_CORE => [0, RLIM_INFINITY],
+        RLIMIT_NPROC | RLIMIT_SIGPENDING => [65_536; 2],
+        RLIMIT_NOFILE => [USUAL_OPEN_FILES, 65_536],
+        RLIMIT_MEMLOCK => [8 << 20; 2],
+        RLIMIT_NICE | RLIMIT_RTPRIO => [0; 2],
+        _ => [RLIM_INFINITY; 2],
     };
 
-    (0..RESOURCES).map(find_limits).collect()
+    (0..RLIM_NLIMITS).map(find_limits).collect()
 }
 
 /// With a lower hard limit, runs only differ from those on other machines.
 pub(crate) fn set_first_real_limits() {
     let limits = list_first_limits();
-    for resource in [STACK, CORE, OPEN_FILES] {
+    for resource in [RLIMIT_STACK, RLIMIT_CORE, RLIMIT_NOFILE] {
         let _ = kernel::set_limit(resource, limits[resource][0]);
     }
 }
@@ -71,17 +62,17 @@ pub(crate) fn control_limit(
         match resource {
             _ if soft > hard => return Err(Errno::INVAL),
             _ if hard > current[1] => return Err(Errno::PERM),
-            OPEN_FILES => kernel::set_limit(resource, soft.max(USUAL_OPEN_FILES))?,
-            DATA | STACK | ADDRESS_SPACE => kernel::set_limit(resource, soft)?,
+            RLIMIT_NOFILE => kernel::set_limit(resource, soft.max(USUAL_OPEN_FILES))?,
+            RLIMIT_DATA | RLIMIT_STACK | RLIMIT_AS => kernel::set_limit(resource, soft)?,
             _ => 0,
         };
         with(|process| process.heritage.limits[resource] = new);
 
         match resource {
-            FILE_SIZE if soft != UNLIMITED => {
+            RLIMIT_FSIZE if soft != RLIM_INFINITY => {
                 log_failure(format_args!("to limit the size of its files"))
             }
-            OPEN_FILES if soft < USUAL_OPEN_FILES => {
+            RLIMIT_NOFILE if soft < USUAL_OPEN_FILES => {
                 log_failure(format_args!(
                     "to allow fewer than {USUAL_OPEN_FILES} open files"
                 ));
@@ -165,9 +156,6 @@ pub(crate) fn sched_getparam(thread: i32, priority: Pointer<'_, i32>) -> Result 
 
 /// An ordinary user gets no priority of real time.
 pub(crate) fn sched_setscheduler(thread: i32, policy: i32, priority: i32) -> Result {
-    const SCHED_FIFO: i32 = 1;
-    const SCHED_RR: i32 = 2;
-
     check_thread(thread)?;
     match (policy, priority) {
         (SCHED_FIFO | SCHED_RR, 1..=99) => Err(Errno::PERM),

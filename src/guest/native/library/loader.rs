@@ -6,12 +6,12 @@
 use core::arch::asm;
 use core::ffi::CStr;
 
-use crate::kernel::{
-    self, Errno, MAP_ANONYMOUS, MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_PRIVATE, PAGE_BYTES,
-    PROT_WRITE, Result,
-};
+use crate::kernel::{self, Errno, PAGE_BYTES, Result};
 use crate::pointer::Buffer;
 use crate::wire::image::{Image, Segment};
+use crate::wire::linux::{
+    MAP_ANONYMOUS, MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_PRIVATE, O_RDONLY, PROT_WRITE,
+};
 
 /// Linux puts position-independent executables above this place, so it is free.
 const RELOCATED_START: usize = 0x5500_0000_0000;
@@ -31,7 +31,7 @@ pub(crate) fn map_executable(path: &CStr, image: &Image) -> Result {
     // SAFETY: the mapping replaces nothing.
     unsafe { kernel::map(start + shift..end + shift, [0, flags], (-1, 0)) }?;
 
-    let file = kernel::open(path, 0)?;
+    let file = kernel::open(path, O_RDONLY)?;
     for segment in &image.segments {
         // SAFETY: each segment lies within the new mapping.
         unsafe { map_segment(segment, file, shift) }?;

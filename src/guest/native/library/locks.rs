@@ -5,12 +5,11 @@ use crate::layouts::FileLock;
 use crate::model::clock::MILLISECOND;
 use crate::state::{Process, with};
 use crate::structures::Word;
+use crate::wire::linux::{F_GETLK, F_OFD_GETLK, F_OFD_SETLKW, F_SETLKW, F_UNLCK, LOCK_NB};
 use crate::wire::requests;
 use crate::{groups, host, link, threads};
 
 pub(crate) fn flock(descriptor: i32, operation: i32) -> Result {
-    const LOCK_NB: i32 = 4;
-
     let attempt = || kernel::lock_file(descriptor, operation | LOCK_NB);
     match operation & LOCK_NB {
         0 => wait_for_lock(attempt),
@@ -20,16 +19,11 @@ pub(crate) fn flock(descriptor: i32, operation: i32) -> Result {
 
 /// Returns `None` unless `command` of `fcntl` tests a lock, or waits for one.
 pub(crate) fn control(descriptor: i32, command: i32, argument: Word<'_>) -> Option<Result> {
-    const F_GETLK: i32 = 5;
-    const F_SETLKW: i32 = 7;
-    const F_OFD_GETLK: i32 = 36;
-    const F_OFD_SETLKW: i32 = 38;
-
     let test = |command| {
         let mut lock: FileLock = argument.pointer().read()?;
         kernel::control_lock(descriptor, command, &mut lock)?;
 
-        let is_taken = lock.kind != UNLOCKED && lock.owner > 0;
+        let is_taken = lock.kind != F_UNLCK && lock.owner > 0;
         if is_taken {
             lock.owner = groups::hide_real_id(lock.owner.cast_unsigned()).cast_signed();
         }
@@ -51,9 +45,6 @@ pub(crate) fn control(descriptor: i32, command: i32, argument: Word<'_>) -> Opti
         _ => None,
     }
 }
-
-/// `F_UNLCK`
-const UNLOCKED: i16 = 2;
 
 /// Only for these locks, Linux detects deadlocks (`man 2 fcntl_locking`).
 fn take_for_process(descriptor: i32, lock: FileLock) -> Result {

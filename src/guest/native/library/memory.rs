@@ -4,13 +4,11 @@ use core::ops::Range;
 
 use crate::call::Call;
 use crate::descriptors::Kind;
-use crate::kernel::{Errno, MAP_ANONYMOUS, MAP_SHARED, PAGE_BYTES, PROT_WRITE, Result};
+use crate::kernel::{Errno, PAGE_BYTES, Result};
 use crate::state::{Process, with};
+use crate::wire::linux::{MAP_ANONYMOUS, MAP_HUGETLB, MAP_SHARED, MS_SYNC, PROT_WRITE};
 use crate::wire::requests;
 use crate::{link, segments, syncs};
-
-const MAP_HUGETLB: usize = 0x4_0000;
-const MS_SYNC: i32 = 4;
 
 pub(crate) fn mmap(
     call: &Call,

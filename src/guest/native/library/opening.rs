@@ -5,10 +5,7 @@ use alloc::string::String;
 
 use crate::denials::log_failure;
 use crate::folders::{self, Change, check_writable};
-use crate::kernel::{
-    self, ACCESS_MODE, AT_FDCWD, AT_SYMLINK_NOFOLLOW, Errno, O_APPEND, O_CLOEXEC, O_CREAT,
-    O_NONBLOCK, O_PATH, O_TRUNC, O_WRONLY, Result,
-};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::FileType;
 use crate::link::request_file;
 use crate::model::clock::MILLISECOND;
@@ -16,17 +13,13 @@ use crate::model::scheduler::Interest;
 use crate::paths::{self, Place};
 use crate::state::with;
 use crate::system_files::SystemFile;
+use crate::wire::linux::{
+    __O_TMPFILE, AT_FDCWD, AT_SYMLINK_NOFOLLOW, O_ACCMODE, O_APPEND, O_ASYNC, O_CLOEXEC, O_CREAT,
+    O_DIRECT, O_DIRECTORY, O_DSYNC, O_EXCL, O_LARGEFILE, O_NOATIME, O_NOCTTY, O_NOFOLLOW,
+    O_NONBLOCK, O_PATH, O_RDONLY, O_SYNC, O_TRUNC, O_WRONLY,
+};
 use crate::wire::{OWN_FOLDER, SDK_FILE, SDK_FOLDER, requests};
 use crate::{host, readiness, threads};
-
-const O_EXCL: usize = 0o200;
-pub(crate) const O_DSYNC: usize = 0o10_000;
-pub(crate) const O_DIRECT: usize = 0o40_000;
-const O_DIRECTORY: usize = 0o200_000;
-const O_NOFOLLOW: usize = 0o400_000;
-pub(crate) const O_SYNC: usize = 0o4_010_000;
-const O_TMPFILE: usize = 0o20_000_000;
-const O_NOATIME: usize = 0o1_000_000;
 
 /// With these flags, a real descriptor would wait for the real disk. It has `O_NOATIME` instead, and
 /// a bit for each of them in the number of `F_SETSIG`. So they follow it through `dup`, `fork` and `exec`.
@@ -37,16 +30,16 @@ const HIDDEN_FLAGS: [usize; 3] = [O_DSYNC, O_SYNC & !O_DSYNC, O_DIRECT];
 const FLAG_NAMES: [(usize, &str); 17] = [
     (O_CREAT, "O_CREAT"),
     (O_EXCL, "O_EXCL"),
-    (0o400, "O_NOCTTY"),
+    (O_NOCTTY, "O_NOCTTY"),
     (O_TRUNC, "O_TRUNC"),
     (O_APPEND, "O_APPEND"),
     (O_NONBLOCK, "O_NONBLOCK"),
     (O_SYNC, "O_SYNC"),
     (O_DSYNC, "O_DSYNC"),
-    (0o20_000, "O_ASYNC"),
+    (O_ASYNC, "O_ASYNC"),
     (O_DIRECT, "O_DIRECT"),
-    (0o100_000, "O_LARGEFILE"),
-    (O_TMPFILE | O_DIRECTORY, "O_TMPFILE"),
+    (O_LARGEFILE, "O_LARGEFILE"),
+    (__O_TMPFILE | O_DIRECTORY, "O_TMPFILE"),
     (O_DIRECTORY, "O_DIRECTORY"),
     (O_NOFOLLOW, "O_NOFOLLOW"),
     (O_NOATIME, "O_NOATIME"),
@@ -56,9 +49,9 @@ const FLAG_NAMES: [(usize, &str); 17] = [
 
 /// Returns a text such as `O_WRONLY|O_CREAT|O_SYNC`. Bits without a name are hexadecimal.
 pub(crate) fn describe_flags(flags: usize) -> String {
-    let access = ["O_RDONLY", "O_WRONLY", "O_RDWR", "O_ACCMODE"][flags & ACCESS_MODE];
+    let access = ["O_RDONLY", "O_WRONLY", "O_RDWR", "O_ACCMODE"][flags & O_ACCMODE];
     let mut text = String::from(access);
-    let mut rest = flags & !ACCESS_MODE;
+    let mut rest = flags & !O_ACCMODE;
 
     for &(bits, name) in &FLAG_NAMES {
         if rest & bits == bits {
@@ -106,7 +99,7 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
     with(|process| {
         process.recognise(descriptor, &status, false);
 
-        let only_reads = flags & (ACCESS_MODE | O_PATH) == 0;
+        let only_reads = flags & (O_ACCMODE | O_PATH) == 0;
         if only_reads && system_file.is_none() && status.kind() == FileType::Regular {
             process.report_opened_file(descriptor);
         }
@@ -117,7 +110,7 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
             file.name.get_or_init(|| name);
         }
 
-        if flags & ACCESS_MODE != 0 && place.path.to_bytes().ends_with(SDK_FILE.as_bytes()) {
+        if flags & O_ACCMODE != O_RDONLY && place.path.to_bytes().ends_with(SDK_FILE.as_bytes()) {
             let output = format!("{OWN_FOLDER}/{SDK_FOLDER}/{SDK_FILE}").into_bytes();
             file.is_sdk_output
                 .set(process.name_folder(descriptor) == Some(output));
@@ -133,14 +126,14 @@ pub(crate) fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(
     /// `/dev/tty`. A server has no terminal, and must not reach that of atropos.
     const TERMINAL: u64 = 0x500;
 
-    let writes = flags & (ACCESS_MODE | O_TRUNC) != 0;
+    let writes = flags & (O_ACCMODE | O_TRUNC) != 0;
     let creates = flags & O_CREAT != 0 && !place.path.to_bytes().ends_with(b"/");
 
     let real_flags = flags & !(O_SYNC | O_DIRECT | O_NOATIME);
     let open = |flags| kernel::open_at(place.folder, &place.path, flags, mode);
     let open_unchanged = |flags| Ok((open(flags)?, false));
 
-    if flags & O_TMPFILE != 0 {
+    if flags & __O_TMPFILE != 0 {
         return Err(Errno::OPNOTSUPP);
     }
 
@@ -206,7 +199,7 @@ fn open_pipe(open: impl Fn(usize) -> Result<i32>, flags: usize) -> Result<i32> {
         kernel::poll(&mut [Interest::to_read(descriptor)]) == 0
             && kernel::read(descriptor, &mut [0]) == Ok(0)
     };
-    while may_wait && flags & ACCESS_MODE == 0 && has_no_writer() {
+    while may_wait && flags & O_ACCMODE == O_RDONLY && has_no_writer() {
         threads::sleep_before_retry(MILLISECOND).inspect_err(|_| {
             let _ = kernel::close(descriptor);
         })?;
@@ -251,7 +244,7 @@ fn hide_flags(descriptor: i32, flags: usize) -> Result {
     // Only the owner of a file may set `O_NOATIME`, and a program can write only to its own files.
     if bits == 0
         || !host::is_simulated()
-        || kernel::get_status_flags(descriptor)? & ACCESS_MODE == 0
+        || kernel::get_status_flags(descriptor)? & O_ACCMODE == O_RDONLY
     {
         return Ok(0);
     }

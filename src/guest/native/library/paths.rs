@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::ffi::CStr;
 
 use crate::call::Call;
-use crate::kernel::{self, AT_FDCWD, AT_SYMLINK_NOFOLLOW, Errno, O_PATH, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::FileStatus;
 use crate::model::paths::{
     Anchor, Route, find_entry_of_temporary, find_route, join_paths, locate_system_file,
@@ -16,6 +16,7 @@ use crate::pointer::Buffer;
 use crate::state::{Process, with};
 use crate::system_files::{self, SystemFile, remove_thread};
 use crate::wire::SYSTEM_FOLDER;
+use crate::wire::linux::{AT_FDCWD, AT_SYMLINK_NOFOLLOW, O_PATH, PATH_MAX};
 use crate::{host, link};
 
 const ANCHORS: [Anchor; 3] = [Anchor::Own, Anchor::Program, Anchor::Working];
@@ -216,7 +217,7 @@ pub(crate) fn getcwd(buffer: Buffer<'_>) -> Result {
     let name = terminate(&rename_working_folder(expected)?);
 
     match name.to_bytes_with_nul() {
-        name if name.len() > kernel::MAX_PATH_BYTES => Err(Errno::NAMETOOLONG),
+        name if name.len() > PATH_MAX => Err(Errno::NAMETOOLONG),
         name if name.len() > buffer.len() => Err(Errno::RANGE),
         name => buffer.write(name),
     }

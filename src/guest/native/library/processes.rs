@@ -9,18 +9,19 @@ use crate::layouts::SignalAction;
 use crate::model::clock::ClockKind;
 use crate::model::family::FIRST;
 use crate::model::scheduler::{Scheduler, ThreadId, Wait};
-use crate::model::signals::SIGKILL;
 use crate::model::timers::Timers;
 use crate::pointer::Kept;
-use crate::signals::SIG_IGN;
 use crate::state::{self, Process, with};
 use crate::structures::CloneRequest;
-use crate::threads::{self, CLONE_THREAD};
+use crate::threads;
+use crate::wire::linux::{
+    CLONE_CLEAR_SIGHAND, CLONE_THREAD, CLONE_VFORK, CLONE_VM, CSIGNAL, SIG_IGN, SIGABRT, SIGBUS,
+    SIGFPE, SIGILL, SIGKILL, SIGSEGV,
+};
 use crate::wire::{Slot, requests};
 use crate::{descriptors, futex, link, signal_descriptors, turns};
 
-/// SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.
-const SIGNALS_OF_CRASHES: [i32; 5] = [4, 6, 7, 8, 11];
+const SIGNALS_OF_CRASHES: [i32; 5] = [SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV];
 
 /// The frame of `posix_spawn`, and a little more.
 pub(crate) type StackTop = [u32; 256];
@@ -33,11 +34,6 @@ pub(crate) struct BorrowedStack {
 }
 
 pub(crate) fn clone(request: &CloneRequest, context: &mut Context) -> Result {
-    const CLONE_VM: usize = 0x100;
-    const CLONE_VFORK: usize = 0x4000;
-    const CLONE_CLEAR_SIGHAND: usize = 1 << 32;
-    const EXIT_SIGNAL: usize = 0xff;
-
     let flags = request.flags();
     if flags & CLONE_THREAD != 0 {
         return threads::create_thread(request, context);
@@ -45,8 +41,8 @@ pub(crate) fn clone(request: &CloneRequest, context: &mut Context) -> Result {
 
     let holds_parent = flags & CLONE_VFORK != 0;
     let known = match holds_parent {
-        true => EXIT_SIGNAL | CLONE_CLEAR_SIGHAND | CLONE_VFORK | CLONE_VM,
-        false => EXIT_SIGNAL | CLONE_CLEAR_SIGHAND,
+        true => CSIGNAL | CLONE_CLEAR_SIGHAND | CLONE_VFORK | CLONE_VM,
+        false => CSIGNAL | CLONE_CLEAR_SIGHAND,
     };
     if flags & !known != 0 {
         link::refuse(format_args!(

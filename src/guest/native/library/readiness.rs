@@ -10,30 +10,27 @@ use crate::call::Call;
 use crate::descriptors::{Descriptors, Kind};
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::Time;
-use crate::limits::OPEN_FILES;
 use crate::model::scheduler::{Interest, Wait, Wakeup};
 use crate::model::spin::Poll;
 use crate::pointer::{Buffer, Pointer};
 use crate::state::{Process, with};
-use crate::wire::events::{ERROR, HANGUP, IN, OUT};
+use crate::wire::linux::{POLLERR, POLLHUP, POLLIN, POLLNVAL, POLLOUT, POLLPRI, RLIMIT_NOFILE};
 use crate::{signals, threads, time};
 
-const POLLPRI: u32 = 0x2;
-const POLLNVAL: u32 = 0x20;
 /// For each set of `select`, the event that it asks for, and those that it reports.
 const SETS: [(u32, u32); 3] = [
-    (IN, IN | ERROR | HANGUP),
-    (OUT, OUT | ERROR),
+    (POLLIN, POLLIN | POLLERR | POLLHUP),
+    (POLLOUT, POLLOUT | POLLERR),
     (POLLPRI, POLLPRI),
 ];
 
 impl Interest {
     pub(crate) fn to_read(descriptor: i32) -> Self {
-        Interest::new(descriptor, IN)
+        Interest::new(descriptor, POLLIN)
     }
 
     pub(crate) fn to_write(descriptor: i32) -> Self {
-        Interest::new(descriptor, OUT)
+        Interest::new(descriptor, POLLOUT)
     }
 
     fn new(descriptor: i32, events: u32) -> Self {
@@ -51,7 +48,7 @@ impl Descriptors {
     fn poll(&mut self, interests: &mut [Interest], changes: Option<u64>) -> usize {
         // An event loop waits for one epoll set.
         if let [interest] = interests
-            && interest.events as u32 == IN
+            && interest.events as u32 == POLLIN
             && let Some(Kind::Epoll(id)) = self.find(interest.descriptor)
         {
             let is_ready = self.epoll_sets[&id].has_events(&self.sockets)
@@ -70,10 +67,10 @@ impl Descriptors {
             match self.find(interest.descriptor) {
                 Some(Kind::Socket(id)) => {
                     interest.occurred =
-                        (self.sockets[&id].events & (wanted | ERROR | HANGUP)) as i16;
+                        (self.sockets[&id].events & (wanted | POLLERR | POLLHUP)) as i16;
                 }
                 Some(Kind::Epoll(id)) if self.epoll_sets[&id].has_events(&self.sockets) => {
-                    interest.occurred |= (wanted & IN) as i16;
+                    interest.occurred |= (wanted & POLLIN) as i16;
                 }
                 _ => {}
             }
@@ -191,7 +188,7 @@ pub(crate) fn wait_for_descriptor(
 }
 
 pub(crate) fn poll(list: Buffer<'_, Interest>, deadline: Option<u64>) -> Result {
-    if list.len() as u64 > with(|process| process.heritage.limits[OPEN_FILES][0]) {
+    if list.len() as u64 > with(|process| process.heritage.limits[RLIMIT_NOFILE][0]) {
         return Err(Errno::INVAL);
     }
 

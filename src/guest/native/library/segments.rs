@@ -5,16 +5,18 @@ use alloc::format;
 use core::ops::Range;
 
 use crate::denials::deny;
-use crate::kernel::{
-    self, Errno, MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_SHARED, O_RDWR, PAGE_BYTES, PROT_EXEC,
-    PROT_READ, PROT_WRITE, Result,
-};
+use crate::kernel::{self, Errno, PAGE_BYTES, Result};
 use crate::layouts::SegmentStatus;
 use crate::paths::locate_stand_in;
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
 use crate::structures::Word;
 use crate::wire::calls::numbers as nr;
+use crate::wire::linux::{
+    IPC_RMID, IPC_SET, IPC_STAT, MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_SHARED, O_RDWR, PROT_EXEC,
+    PROT_READ, PROT_WRITE, SHM_EXEC, SHM_HUGETLB, SHM_LOCK, SHM_RDONLY, SHM_REMAP, SHM_RND,
+    SHM_UNLOCK,
+};
 use crate::wire::{SEGMENT_FOLDER, SharedSegment, requests};
 
 pub(crate) struct Attachment {
@@ -23,8 +25,6 @@ pub(crate) struct Attachment {
 }
 
 pub(crate) fn shmget(key: i32, size: usize, flags: u32) -> Result {
-    const SHM_HUGETLB: u32 = 0o4_000;
-
     if flags & SHM_HUGETLB != 0 {
         return Err(Errno::NOMEM);
     }
@@ -35,11 +35,6 @@ pub(crate) fn shmget(key: i32, size: usize, flags: u32) -> Result {
 }
 
 pub(crate) fn shmat(id: u32, address: Word<'_>, flags: u32) -> Result {
-    const SHM_RDONLY: u32 = 0o10_000;
-    const SHM_RND: u32 = 0o20_000;
-    const SHM_REMAP: u32 = 0o40_000;
-    const SHM_EXEC: u32 = 0o100_000;
-
     let start = address.number() / PAGE_BYTES * PAGE_BYTES;
     let placement = match (start, flags & SHM_REMAP) {
         _ if start != address.number() && flags & SHM_RND == 0 => return Err(Errno::INVAL),
@@ -95,12 +90,6 @@ pub(crate) fn shmdt(address: usize) -> Result {
 }
 
 pub(crate) fn shmctl(id: u32, command: i32, status: Pointer<'_, SegmentStatus>) -> Result {
-    const IPC_RMID: i32 = 0;
-    const IPC_SET: i32 = 1;
-    const IPC_STAT: i32 = 2;
-    const SHM_LOCK: i32 = 11;
-    const SHM_UNLOCK: i32 = 12;
-
     let describe = || with(|process| process.request_memory(requests::DescribeSegment { id }));
     match command {
         IPC_RMID => {

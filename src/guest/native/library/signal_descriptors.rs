@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 
 use crate::descriptors::{Kind, is_blocking};
-use crate::kernel::{self, Errno, O_CLOEXEC, O_NONBLOCK, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::{SignalInformation, SignalRecord};
 use crate::model::scheduler::{Wait, Wakeup};
-use crate::model::signals::{FROM_KILL, FROM_TIMER, SIGCHLD};
 use crate::model::spin::Poll;
 use crate::pointer::Buffers;
 use crate::state::{Process, with};
+use crate::wire::linux::{O_CLOEXEC, O_NONBLOCK, SI_TIMER, SI_USER, SIGCHLD};
 use crate::{readiness, signals, threads};
 
 #[derive(Clone, Copy)]
@@ -161,7 +161,7 @@ fn convert(information: &SignalInformation) -> SignalRecord {
         ..SignalRecord::default()
     };
 
-    if information.code == FROM_TIMER {
+    if information.code == SI_TIMER {
         record.timer = information.sender;
         record.overruns = information.user;
     } else {
@@ -169,7 +169,7 @@ fn convert(information: &SignalInformation) -> SignalRecord {
         record.user = information.user;
     }
 
-    if information.signal == SIGCHLD && information.code > FROM_KILL {
+    if information.signal == SIGCHLD && information.code > SI_USER {
         record.status = information.value as i32;
     } else {
         record.number = information.value as i32;

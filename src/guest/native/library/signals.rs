@@ -9,17 +9,23 @@ use crate::model::scheduler::{ThreadId, Wait, Wakeup};
 use crate::model::signals::*;
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
+use crate::wire::linux::{
+    CLD_EXITED, SI_KERNEL, SI_TIMER, SI_TKILL, SI_USER, SIG_BLOCK, SIG_DFL, SIG_IGN, SIG_SETMASK,
+    SIG_UNBLOCK, SIGCHLD, SIGCONT, SIGKILL, SIGPIPE, SIGRTMAX, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU,
+    SIGURG, SIGWINCH,
+};
 use crate::wire::{Signal, requests};
 use crate::{children, link, processes, signal_descriptors, threads, time, timers};
 
-pub(crate) const SIG_DFL: usize = 0;
-pub(crate) const SIG_IGN: usize = 1;
-
 pub(crate) const UNBLOCKABLE: u64 = to_set(SIGKILL) | to_set(SIGSTOP);
-/// SIGCHLD, SIGCONT, SIGURG and SIGWINCH. Without a terminal, Linux also discards SIGTSTP, SIGTTIN and
-/// SIGTTOU.
-const IGNORED_BY_DEFAULT: u64 =
-    to_set(SIGCHLD) | to_set(18) | to_set(20) | to_set(21) | to_set(22) | to_set(23) | to_set(28);
+/// Linux discards SIGTSTP, SIGTTIN and SIGTTOU only without a terminal.
+const IGNORED_BY_DEFAULT: u64 = to_set(SIGCHLD)
+    | to_set(SIGCONT)
+    | to_set(SIGTSTP)
+    | to_set(SIGTTIN)
+    | to_set(SIGTTOU)
+    | to_set(SIGURG)
+    | to_set(SIGWINCH);
 
 impl Process {
     pub(crate) fn find_action(&mut self, signal: i32) -> &mut SignalAction {
@@ -49,7 +55,7 @@ pub(crate) fn rt_sigaction(
     new: Option<SignalAction>,
     old: Pointer<'_, SignalAction>,
 ) -> Result {
-    if !(1..=MAX_SIGNAL).contains(&signal) || new.is_some() && UNBLOCKABLE & to_set(signal) != 0 {
+    if !(1..=SIGRTMAX).contains(&signal) || new.is_some() && UNBLOCKABLE & to_set(signal) != 0 {
         return Err(Errno::INVAL);
     }
 
@@ -75,10 +81,6 @@ pub(crate) fn rt_sigaction(
 }
 
 pub(crate) fn rt_sigprocmask(how: i32, set: Option<u64>, old: Pointer<'_, u64>) -> Result {
-    const SIG_BLOCK: i32 = 0;
-    const SIG_UNBLOCK: i32 = 1;
-    const SIG_SETMASK: i32 = 2;
-
     with(|process| {
         let current = process.running_thread().blocked_signals;
         let new = match (how, set) {
@@ -143,7 +145,7 @@ pub(crate) fn rt_sigtimedwait(
 /// Only the processes of the host exist.
 pub(crate) fn kill(target: i32, number: i32) -> Result {
     with(|process| {
-        let signal = create_signal(process, number, FROM_KILL)?;
+        let signal = create_signal(process, number, SI_USER)?;
         let target = match target {
             0 => -process.member().group.cast_signed(),
             _ => target,
@@ -154,7 +156,7 @@ pub(crate) fn kill(target: i32, number: i32) -> Result {
 
 pub(crate) fn kill_thread(thread: i32, number: i32) -> Result {
     with(|process| {
-        let signal = create_signal(process, number, FROM_THREAD)?;
+        let signal = create_signal(process, number, SI_TKILL)?;
         post(process, signal, Some(thread.cast_unsigned()))
     })
 }
@@ -184,7 +186,7 @@ pub(crate) fn queue(
 pub(crate) fn raise_broken_pipe() -> Result {
     with(|process| {
         let thread = process.scheduler.running();
-        let signal = create_signal(process, SIGPIPE, FROM_KILL)?;
+        let signal = create_signal(process, SIGPIPE, SI_USER)?;
         post(process, signal, Some(thread))
     })?;
     Err(Errno::PIPE)
@@ -196,7 +198,7 @@ fn create_signal(process: &Process, number: i32, code: i32) -> Result<Signal> {
             "sends SIGSTOP, which atropos cannot simulate: use the fault `pause`"
         ));
     }
-    if !(0..=MAX_SIGNAL).contains(&number) {
+    if !(0..=SIGRTMAX).contains(&number) {
         return Err(Errno::INVAL);
     }
 
@@ -223,7 +225,7 @@ fn send(process: &mut Process, target: i32, signal: Signal) -> Result {
 /// Posts the signals that processes have sent to this one.
 pub(crate) fn receive(process: &mut Process) {
     for mut signal in process.node.family.take_signals(process.slot) {
-        if signal.number == SIGCHLD && signal.code == CHILD_HAS_EXITED {
+        if signal.number == SIGCHLD && signal.code == CLD_EXITED {
             children::add_status(process, &mut signal);
         }
         let _ = post(process, signal, None);
@@ -303,7 +305,7 @@ pub(crate) fn take_pending(process: &mut Process, set: u64) -> Option<SignalInfo
     signal_descriptors::follow_pending(process);
 
     let mut information = describe(process, signal);
-    if signal.code == FROM_TIMER {
+    if signal.code == SI_TIMER {
         information.user = timers::take_overruns(process, signal.sender.cast_signed());
     }
     Some(information)
@@ -311,7 +313,7 @@ pub(crate) fn take_pending(process: &mut Process, set: u64) -> Option<SignalInfo
 
 pub(crate) fn describe(process: &Process, signal: Signal) -> SignalInformation {
     let user = match signal.code {
-        FROM_TIMER | FROM_KERNEL => 0,
+        SI_TIMER | SI_KERNEL => 0,
         _ => process.find_user(),
     };
 

@@ -8,14 +8,13 @@ use core::arch::asm;
 use core::ffi::CStr;
 
 use crate::exec::{self, LIBRARY_PATH, PADDING, PRELOAD};
-use crate::kernel::{self, AT_FDCWD, Errno, O_NONBLOCK, O_PATH, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::SignalAction;
 use crate::link::{self, Link};
 use crate::model::clock::Clock;
 use crate::model::family::FIRST;
 use crate::model::paths::{Anchor, split_name};
 use crate::model::random::Random;
-use crate::model::signals::MAX_SIGNAL;
 use crate::model::turn::{Input, Turn};
 use crate::pointer::{self, Buffer, Kept, Pointer};
 use crate::stacks::Stack;
@@ -23,23 +22,15 @@ use crate::state::{self, Heritage, Legacy, Node, Process};
 use crate::structures::RobustList;
 use crate::threads::Thread;
 use crate::wire::image::Image;
+use crate::wire::linux::{
+    AT_BASE, AT_EGID, AT_ENTRY, AT_EUID, AT_EXECFN, AT_FDCWD, AT_GID, AT_HWCAP2, AT_PHDR, AT_PHNUM,
+    AT_RANDOM, AT_SYSINFO_EHDR, AT_UID, HWCAP2_FSGSBASE, O_NONBLOCK, O_PATH, O_RDONLY, SIGRTMAX,
+};
 use crate::wire::{self, Setup, requests};
 use crate::{
     context, descriptors, go, limits, loader, memory, paths, readiness, signal_descriptors,
     sockets, timers, traps, user, vdso,
 };
-
-// The entries of the auxiliary vector.
-const AT_PHDR: usize = 3;
-const AT_PHNUM: usize = 5;
-const AT_BASE: usize = 7;
-const AT_ENTRY: usize = 9;
-/// `AT_UID`, `AT_EUID`, `AT_GID` and `AT_EGID`.
-const AT_IDS: [usize; 4] = [11, 12, 13, 14];
-const AT_RANDOM: usize = 25;
-const AT_HWCAP2: usize = 26;
-const AT_EXECFN: usize = 31;
-const AT_SYSINFO_EHDR: usize = 33;
 
 /// Above the largest id of Linux, so that an id names no real process.
 const MIN_PROCESS_ID: u64 = 1 << 22;
@@ -104,10 +95,8 @@ impl Startup {
     }
 
     fn start_program(&self) -> Result<Option<usize>> {
-        const HAS_WRFSBASE: usize = 2;
-
         let abilities = self.find_auxiliary_value(AT_HWCAP2).unwrap_or(0);
-        context::prepare(read_thread_pointer(), abilities & HAS_WRFSBASE != 0);
+        context::prepare(read_thread_pointer(), abilities & HWCAP2_FSGSBASE != 0);
 
         let stack = Stack::new().ok_or(Errno::NOMEM)?;
         stack.adopt();
@@ -128,7 +117,7 @@ impl Startup {
             let random = unsafe { Buffer::new(address, 16) };
             random.fill(|bytes| process.node.entropy.fill(bytes))?;
         }
-        for key in AT_IDS
+        for key in [AT_UID, AT_EUID, AT_GID, AT_EGID]
             .into_iter()
             .filter(|_| process.node.settings.is_on_host)
         {
@@ -333,7 +322,7 @@ fn adopt_first_thread(process: &mut Process) -> Result<()> {
 
 /// The values are those that most shells have.
 fn fix_inherited_state() {
-    for signal in 1..=MAX_SIGNAL {
+    for signal in 1..=SIGRTMAX {
         // The actions of SIGKILL and SIGSTOP cannot change.
         let _ = kernel::set_signal_action(signal, SignalAction::default());
     }
@@ -365,8 +354,11 @@ fn connect_descriptors(library: &CStr) -> Result {
         (stdin_writer, link::STDIN_WRITER),
         (stdout_reader, link::STDOUT_READER),
         (kernel::create_memory_file(false)?, link::NODE_FILE),
-        (kernel::open(c"/proc/self/exe", 0)?, link::CARRIER_FILE),
-        (kernel::open(library, 0)?, link::LIBRARY_FILE),
+        (
+            kernel::open(c"/proc/self/exe", O_RDONLY)?,
+            link::CARRIER_FILE,
+        ),
+        (kernel::open(library, O_RDONLY)?, link::LIBRARY_FILE),
     ];
     for (from, to) in moves {
         kernel::duplicate(from, to)?;

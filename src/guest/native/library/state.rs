@@ -9,7 +9,7 @@ use core::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use crate::denials::LoggedDenials;
 use crate::descriptors::Descriptors;
 use crate::go::GoRuntime;
-use crate::kernel::{self, MAP_SHARED, PROT_READ, PROT_WRITE};
+use crate::kernel;
 use crate::layouts::SignalAction;
 use crate::link::{self, Link};
 use crate::model::clock::Clock;
@@ -18,7 +18,7 @@ use crate::model::family::{Changes, Family, MAX_PROCESSES, Member};
 use crate::model::mappings::Mappings;
 use crate::model::random::Random;
 use crate::model::scheduler::{Scheduler, ThreadId};
-use crate::model::signals::{MAX_SIGNAL, PendingSignals};
+use crate::model::signals::PendingSignals;
 use crate::model::spin::CallMeter;
 use crate::model::timers::Timers;
 use crate::processes::BorrowedStack;
@@ -26,6 +26,7 @@ use crate::segments::Attachment;
 use crate::system_files::LastSystemFile;
 use crate::threads::{Thread, Threads};
 use crate::wire::image::Image;
+use crate::wire::linux::{MAP_SHARED, PROT_READ, PROT_WRITE, SIGRTMAX};
 use crate::wire::{self, Field, Identity, Inode, Settings, Signal, Slot, declare_structs};
 
 /// The file of a node begins with `Shared`, and then has what outlasts `execve`. Another size would move
@@ -175,7 +176,7 @@ impl Process {
             pending_signals: PendingSignals::default(),
             busy_time: 0,
             borrowed_stack: None,
-            actions: alloc::vec![SignalAction::default(); MAX_SIGNAL as usize],
+            actions: alloc::vec![SignalAction::default(); SIGRTMAX as usize],
             go: None,
             node,
         }

@@ -7,7 +7,7 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use crate::host;
-use crate::kernel::{self, Errno, Result, SEEK_CUR, SEEK_SET};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::{ExtendedStatus, FileStatus, FileSystemStatus, FileType, Time};
 use crate::link::{self, request_file};
 use crate::model::clock::SECOND;
@@ -18,6 +18,10 @@ use crate::paths::{Place, is_in_own_temporary, terminate};
 use crate::pointer::{Buffer, Pointer};
 use crate::state::{Process, with};
 use crate::system_files::{SystemFile, parse_number};
+use crate::wire::linux::{
+    AT_STATX_SYNC_TYPE, AT_SYMLINK_NOFOLLOW, EXT4_SUPER_MAGIC, NAME_MAX, PROC_SUPER_MAGIC, S_IFCHR,
+    S_IFLNK, SEEK_CUR, SEEK_SET, STATX_BASIC_STATS, TMPFS_MAGIC,
+};
 use crate::wire::{
     self, DiskSpace, Identity, Inode, MEMORY_BYTES, MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER,
     USER, requests,
@@ -31,15 +35,11 @@ pub(crate) fn stat(place: &Place, flags: usize, target: Pointer<'_, FileStatus>)
 }
 
 pub(crate) fn statx(place: &Place, flags: usize, target: Pointer<'_, ExtendedStatus>) -> Result {
-    const AT_STATX_SYNC_TYPE: usize = 0x6000;
-    /// `STATX_BASIC_STATS`, which lacks the time of the creation.
-    const BASIC_FIELDS: u32 = 0x7ff;
-
     let status = describe(place, flags & !AT_STATX_SYNC_TYPE)?;
     let split_device = |device: u64| [device >> 8 & 0xfff, device & 0xff | device >> 12 & !0xff];
 
     target.write(ExtendedStatus {
-        known_fields: BASIC_FIELDS,
+        known_fields: STATX_BASIC_STATS,
         block_bytes: status.block_bytes as u32,
         links: status.links as u32,
         user: status.user,
@@ -60,8 +60,8 @@ pub(crate) fn statx(place: &Place, flags: usize, target: Pointer<'_, ExtendedSta
 pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     /// File systems round their times.
     const MARGIN_SECONDS: i64 = 2;
-    const LINK: u32 = 0o120_777;
-    const TERMINAL: u32 = 0o020_644;
+    const LINK: u32 = S_IFLNK | 0o777;
+    const TERMINAL: u32 = S_IFCHR | 0o644;
     const SYSTEM_DEVICE: u64 = 4;
 
     let mut status = place.find_status(flags)?;
@@ -127,8 +127,7 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
         status.links = status.links.min(1);
         status.size = BLOCK_BYTES;
     }
-    if matches!(place.system_file, Some(SystemFile::OwnLink(_)))
-        && flags & kernel::AT_SYMLINK_NOFOLLOW != 0
+    if matches!(place.system_file, Some(SystemFile::OwnLink(_))) && flags & AT_SYMLINK_NOFOLLOW != 0
     {
         status.mode = LINK;
     }
@@ -173,20 +172,16 @@ pub(crate) fn access(place: &Place, mode: u32, flags: usize) -> Result {
 }
 
 pub(crate) fn statfs(place: &Place, target: Pointer<'_, FileSystemStatus>) -> Result {
-    const EXT4: u64 = 0xef53;
-    const TMPFS: u64 = 0x0102_1994;
-    const PROC: u64 = 0x9fa0;
     const FILES: u64 = 1 << 24;
-    const MAX_NAME_BYTES: u64 = 255;
 
     let half_of_memory = DiskSpace {
         total_bytes: MEMORY_BYTES / 2,
         free_bytes: MEMORY_BYTES / 2,
     };
     let (kind, space) = match describe(place, 0)?.device {
-        _ if place.system_file.is_some() => (PROC, DiskSpace::default()),
-        MEMORY_DEVICE => (TMPFS, half_of_memory),
-        _ => (EXT4, request_file(requests::MeasureSpace {})?),
+        _ if place.system_file.is_some() => (PROC_SUPER_MAGIC, DiskSpace::default()),
+        MEMORY_DEVICE => (TMPFS_MAGIC, half_of_memory),
+        _ => (EXT4_SUPER_MAGIC, request_file(requests::MeasureSpace {})?),
     };
     let blocks = space.total_bytes / BLOCK_BYTES;
     let free_blocks = space.free_bytes / BLOCK_BYTES;
@@ -199,7 +194,7 @@ pub(crate) fn statfs(place: &Place, target: Pointer<'_, FileSystemStatus>) -> Re
         available_blocks: free_blocks,
         files: FILES,
         free_files: FILES,
-        max_name_bytes: MAX_NAME_BYTES,
+        max_name_bytes: NAME_MAX,
         fragment_bytes: BLOCK_BYTES,
         ..FileSystemStatus::default()
     })
@@ -256,7 +251,6 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
 }
 
 fn find_inode(folder: i32, name: &[u8]) -> Option<u64> {
-    let status =
-        kernel::get_status_at(folder, &terminate(name), kernel::AT_SYMLINK_NOFOLLOW).ok()?;
+    let status = kernel::get_status_at(folder, &terminate(name), AT_SYMLINK_NOFOLLOW).ok()?;
     Some(ask_for_inode(status.identity()).ok()??.number)
 }

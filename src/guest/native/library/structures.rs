@@ -7,9 +7,10 @@ use core::mem::offset_of;
 use crate::kernel::{Errno, Result};
 use crate::layouts::{MessageHeader, Plain};
 use crate::pointer::{Buffer, Buffers, Kept, Pointer};
-
-/// `UIO_MAXIOV`
-const MAX_BUFFERS: usize = 1_024;
+use crate::wire::linux::{
+    CLONE_CHILD_CLEARTID, CLONE_CHILD_SETTID, CLONE_PARENT_SETTID, CLONE_SETTLS, ROBUST_LIST_LIMIT,
+    UIO_MAXIOV,
+};
 
 /// An argument whose type depends on the command of its call, as in `fcntl`.
 #[derive(Clone, Copy)]
@@ -121,7 +122,7 @@ impl Message<'_> {
 /// # Safety
 /// The program must offer `count` values of `struct iovec`, and their buffers, for `'a`.
 pub(crate) unsafe fn read_vectors<'a>(address: usize, count: usize) -> Result<Buffers<'a>> {
-    if count > MAX_BUFFERS {
+    if count > UIO_MAXIOV {
         return Err(Errno::INVAL);
     }
 
@@ -152,7 +153,7 @@ pub(crate) unsafe fn read_messages<'a>(address: usize, count: usize) -> Result<M
             ))
         }
     };
-    (0..count.min(MAX_BUFFERS)).map(read_one).collect()
+    (0..count.min(UIO_MAXIOV)).map(read_one).collect()
 }
 
 /// The robust mutexes that a thread holds (`Documentation/locking/robust-futex-ABI.rst` of Linux).
@@ -168,8 +169,6 @@ impl RobustList {
 
     /// Returns the word of each mutex in the list, and that of the one on its way in or out.
     pub(crate) fn list_words(self) -> Vec<Kept<u32>> {
-        /// `ROBUST_LIST_LIMIT`, which ends a circular list.
-        const MAX_ENTRIES: usize = 2_048;
         /// Marks a mutex with priority inheritance.
         const FLAG: usize = 1;
 
@@ -184,7 +183,7 @@ impl RobustList {
             let entries = core::iter::successors(Some(first & !FLAG), follow);
             let entries = entries
                 .take_while(|entry| *entry != self.0)
-                .take(MAX_ENTRIES);
+                .take(ROBUST_LIST_LIMIT);
 
             let entries = entries.chain([pending & !FLAG]).filter(|entry| *entry != 0);
             Vec::from_iter(entries.map(|entry| Kept::new(entry.wrapping_add(offset))))
@@ -203,11 +202,7 @@ pub(crate) struct CloneRequest {
 }
 
 impl CloneRequest {
-    const SETTLS: usize = 0x0008_0000;
-    const PARENT_SETTID: usize = 0x0010_0000;
-    const CHILD_CLEARTID: usize = 0x0020_0000;
-    const CHILD_SETTID: usize = 0x0100_0000;
-    const ID_FLAGS: usize = Self::PARENT_SETTID | Self::CHILD_CLEARTID | Self::CHILD_SETTID;
+    const ID_FLAGS: usize = CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID | CLONE_CHILD_SETTID;
 
     /// # Safety
     /// The program must have passed these arguments. `ids` are those of the parent and of the child.
@@ -233,23 +228,23 @@ impl CloneRequest {
 
     /// Returns the thread pointer, unless the child keeps that of its parent.
     pub(crate) fn find_storage(&self) -> Option<usize> {
-        (self.flags & Self::SETTLS != 0).then_some(self.storage)
+        (self.flags & CLONE_SETTLS != 0).then_some(self.storage)
     }
 
     pub(crate) fn write_id_for_parent(&self, id: u32) {
-        if self.flags & Self::PARENT_SETTID != 0 {
+        if self.flags & CLONE_PARENT_SETTID != 0 {
             self.ids[0].write_optional(id);
         }
     }
 
     pub(crate) fn write_id_for_child(&self, id: u32) {
-        if self.flags & Self::CHILD_SETTID != 0 {
+        if self.flags & CLONE_CHILD_SETTID != 0 {
             self.ids[1].write_optional(id);
         }
     }
 
     /// Returns the word that becomes 0 when the new thread ends.
     pub(crate) fn find_end_marker(&self) -> Option<Kept<u32>> {
-        (self.flags & Self::CHILD_CLEARTID != 0).then_some(self.ids[1])
+        (self.flags & CLONE_CHILD_CLEARTID != 0).then_some(self.ids[1])
     }
 }

@@ -10,10 +10,13 @@ use crate::model::clock::ClockKind;
 use crate::model::scheduler::Wait;
 use crate::state::with;
 use crate::threads;
+use crate::wire::linux::{
+    O_PATH, SYNC_FILE_RANGE_WAIT_AFTER, SYNC_FILE_RANGE_WAIT_BEFORE, SYNC_FILE_RANGE_WRITE,
+};
 use crate::wire::{ALL_FILES, Identity, Span, WHOLE_FILE, requests};
 
 pub(crate) fn sync_file(descriptor: i32, span: Span, has_only_data: bool) -> Result {
-    if kernel::get_status_flags(descriptor)? & kernel::O_PATH != 0 {
+    if kernel::get_status_flags(descriptor)? & O_PATH != 0 {
         return Err(Errno::BADF);
     }
 
@@ -28,9 +31,8 @@ pub(crate) fn sync_file(descriptor: i32, span: Span, has_only_data: bool) -> Res
 
 /// The call takes no time, and makes nothing durable by itself (`man 2 sync_file_range`).
 pub(crate) fn sync_file_range(descriptor: i32, offset: u64, size: u64, flags: u32) -> Result {
-    const SYNC_FILE_RANGE_WRITE: u32 = 2;
-    const SYNC_FILE_RANGE_WAIT_AFTER: u32 = 4;
-    const KNOWN_FLAGS: u32 = 7;
+    const KNOWN_FLAGS: u32 =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
 
     let status = kernel::get_file_status(descriptor)?;
     if flags & !KNOWN_FLAGS != 0 || offset + size > WHOLE_FILE[1] {

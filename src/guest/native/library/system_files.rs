@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::ffi::CStr;
 
 use crate::descriptors::{Kind, OpenFile};
-use crate::kernel::{self, ACCESS_MODE, AT_FDCWD, O_CLOEXEC, O_CREAT, Result, SEEK_SET};
+use crate::kernel::{self, Result};
 use crate::link::LAST_SYSTEM_FILE;
 use crate::model::clock::ClockKind;
 use crate::model::family::Member;
@@ -18,8 +18,10 @@ use crate::model::paths::remove_folder;
 use crate::model::scheduler::ThreadId;
 use crate::model::system_files::{Content, FILES, Facts, find_content};
 use crate::paths::{locate_stand_in, terminate};
-use crate::signals::SIG_IGN;
 use crate::state::{Process, with};
+use crate::wire::linux::{
+    AT_FDCWD, O_ACCMODE, O_CLOEXEC, O_CREAT, O_RDONLY, SEEK_SET, SIG_IGN, SOCK_STREAM,
+};
 use crate::wire::{Protocol, requests};
 
 /// The real files of a process that are equal in all runs, or that are links.
@@ -191,8 +193,6 @@ impl SystemFile {
 }
 
 fn list_sockets(protocol: Protocol, is_ipv6: bool) -> Result<Vec<u8>> {
-    const SOCK_STREAM: usize = 1;
-
     let example = kernel::create_unix_socket(SOCK_STREAM)? as i32;
     let device = kernel::get_file_status(example)?.device;
     kernel::close(example)?;
@@ -206,7 +206,7 @@ fn list_sockets(protocol: Protocol, is_ipv6: bool) -> Result<Vec<u8>> {
 }
 
 fn read_real_file(path: &CStr) -> Option<Vec<u8>> {
-    let file = kernel::open(path, 0).ok()?;
+    let file = kernel::open(path, O_RDONLY).ok()?;
     let mut bytes = Vec::new();
     let mut chunk = alloc::vec![0; 4_096];
 
@@ -220,7 +220,7 @@ fn read_real_file(path: &CStr) -> Option<Vec<u8>> {
 impl Process {
     fn open_text(&mut self, text: Vec<u8>, flags: usize) -> Result<i32> {
         let closes_at_exec = flags & O_CLOEXEC != 0;
-        let only_reads = flags & ACCESS_MODE == 0;
+        let only_reads = flags & O_ACCMODE == O_RDONLY;
         let is_reusable = |last: &LastSystemFile| {
             only_reads && last.copy.strong_count() == 0 && last.text == text
         };

@@ -15,9 +15,9 @@ use crate::pointer::Kept;
 use crate::stacks::Stack;
 use crate::state::{Process, with};
 use crate::structures::{CloneRequest, RobustList, Word};
+use crate::wire::linux::{ARCH_GET_FS, ARCH_SET_FS, ARCH_SET_GS};
 use crate::{descriptors, futex, processes, signals, traps, turns};
 
-pub(crate) const CLONE_THREAD: usize = 0x0001_0000;
 /// Their stacks take half of the library's heap.
 const MAX_THREADS: usize = 8_192;
 
@@ -340,9 +340,6 @@ pub(crate) fn set_end_marker(marker: Kept<u32>) -> Result {
 
 /// Static executables set their thread pointer themselves.
 pub(crate) fn arch_prctl(context: &mut Context, operation: i32, address: Word<'_>) -> Result {
-    const ARCH_SET_GS: i32 = 0x1001;
-    const ARCH_SET_FS: i32 = 0x1002;
-    const ARCH_GET_FS: i32 = 0x1003;
     const END_OF_PROGRAM_MEMORY: usize = 1 << 47;
 
     match operation {

@@ -8,15 +8,13 @@ use crate::model::spin::Poll;
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
 use crate::threads;
+use crate::wire::linux::{
+    CLOCK_PROCESS_CPUTIME_ID, CLOCK_THREAD_CPUTIME_ID, CPUCLOCK_PERTHREAD_MASK, RUSAGE_CHILDREN,
+    RUSAGE_SELF, RUSAGE_THREAD, TIMER_ABSTIME,
+};
 
-pub(crate) const ABSOLUTE_TIME: i32 = 1;
 /// The unit of `times`.
 const TICK: u64 = 10 * MILLISECOND;
-
-const CLOCK_PROCESS_CPUTIME_ID: i32 = 2;
-const CLOCK_THREAD_CPUTIME_ID: i32 = 3;
-/// In a negative id of a clock, tells the time of a thread from that of a process.
-const PER_THREAD: i32 = 4;
 
 pub(crate) fn read_clock(kind: ClockKind) -> u64 {
     threads::pass_checkpoint(Checkpoint::Function);
@@ -44,7 +42,7 @@ pub(crate) fn clock_gettime(clock: i32, target: Pointer<'_, Time>) -> Result {
         CLOCK_PROCESS_CPUTIME_ID | CLOCK_THREAD_CPUTIME_ID => {
             read_busy_time(clock == CLOCK_THREAD_CPUTIME_ID)
         }
-        ..0 => read_busy_time(clock & PER_THREAD != 0),
+        ..0 => read_busy_time(clock & CPUCLOCK_PERTHREAD_MASK != 0),
         _ => read_clock(decode_clock(clock)?),
     };
     target.write(split_time(time, 1))
@@ -77,10 +75,6 @@ pub(crate) fn times(usage: Pointer<'_, [u64; 4]>) -> Result {
 }
 
 pub(crate) fn getrusage(who: i32, usage: Pointer<'_, Usage>) -> Result {
-    const RUSAGE_CHILDREN: i32 = -1;
-    const RUSAGE_SELF: i32 = 0;
-    const RUSAGE_THREAD: i32 = 1;
-
     let time = match who {
         RUSAGE_CHILDREN => 0,
         RUSAGE_SELF | RUSAGE_THREAD => read_busy_time(who == RUSAGE_THREAD),
@@ -134,7 +128,7 @@ pub(crate) fn clock_nanosleep(
     remaining: Pointer<'_, Time>,
 ) -> Result {
     let clock = decode_clock(clock)?;
-    if flags & ABSOLUTE_TIME == 0 {
+    if flags & TIMER_ABSTIME == 0 {
         return nanosleep(until, remaining);
     }
 

@@ -1,20 +1,20 @@
 //! The calls of timers. `model/timers.rs` knows when they expire.
 
 use crate::descriptors::Kind;
-use crate::kernel::{self, Errno, O_CLOEXEC, O_NONBLOCK, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::{SignalEvent, Time};
 use crate::model::clock::{ClockKind, MICROSECOND, SECOND, join_time, split_time};
 use crate::model::scheduler::Interest;
-use crate::model::signals::{FROM_KERNEL, FROM_TIMER, MAX_SIGNAL, SIGALRM};
 use crate::model::timers::{Effect, TimerId};
 use crate::pointer::Pointer;
 use crate::state::{Process, with};
-use crate::time::{ABSOLUTE_TIME, decode_clock, measure_remaining_time};
+use crate::time::{decode_clock, measure_remaining_time};
 use crate::wire::Signal;
+use crate::wire::linux::{
+    CLOCK_THREAD_CPUTIME_ID, ITIMER_PROF, ITIMER_REAL, O_CLOEXEC, O_NONBLOCK, SI_KERNEL, SI_TIMER,
+    SIGALRM, SIGEV_NONE, SIGEV_SIGNAL, SIGEV_THREAD_ID, SIGRTMAX, TIMER_ABSTIME,
+};
 use crate::{denials, readiness, signals};
-
-const ITIMER_REAL: i32 = 0;
-const ITIMER_PROF: i32 = 2;
 
 /// The interval, and the time until the next expiration.
 type Setting = [Time; 2];
@@ -66,10 +66,6 @@ pub(crate) fn timer_create(
     event: Option<SignalEvent>,
     target: Pointer<'_, i32>,
 ) -> Result {
-    const SIGEV_SIGNAL: i32 = 0;
-    const SIGEV_NONE: i32 = 1;
-    const SIGEV_THREAD_ID: i32 = 4;
-
     let id = with(|process| process.node.take_id());
     let event = event.unwrap_or(SignalEvent {
         value: id.into(),
@@ -78,19 +74,17 @@ pub(crate) fn timer_create(
     });
     let signal = Signal {
         number: event.signal,
-        code: FROM_TIMER,
+        code: SI_TIMER,
         sender: id,
         value: event.value,
     };
 
     // No processor time passes while a program waits for such a timer.
     let (clock, effect) = match (ClockKind::from_id(clock), event.way) {
-        (None, _) if clock <= 3 => (ClockKind::Monotonic, Effect::None),
+        (None, _) if clock <= CLOCK_THREAD_CPUTIME_ID => (ClockKind::Monotonic, Effect::None),
         (None, _) => return Err(Errno::INVAL),
         (Some(clock), SIGEV_NONE) => (clock, Effect::None),
-        (Some(clock), SIGEV_SIGNAL | SIGEV_THREAD_ID)
-            if (1..=MAX_SIGNAL).contains(&event.signal) =>
-        {
+        (Some(clock), SIGEV_SIGNAL | SIGEV_THREAD_ID) if (1..=SIGRTMAX).contains(&event.signal) => {
             let thread = (event.way == SIGEV_THREAD_ID).then_some(event.thread);
             (clock, Effect::Signal { signal, thread })
         }
@@ -247,8 +241,8 @@ fn set_timer(id: TimerId, [interval, first]: Setting, flags: i32, unit: u64) -> 
         let timer = process.timers.find(id).ok_or(Errno::INVAL)?;
 
         timer.interval = interval;
-        timer.is_absolute = flags & ABSOLUTE_TIME != 0;
-        timer.deadline = match (first, flags & ABSOLUTE_TIME) {
+        timer.is_absolute = flags & TIMER_ABSTIME != 0;
+        timer.deadline = match (first, flags & TIMER_ABSTIME) {
             (0, _) => None,
             (_, 0) => Some(clock.find_deadline_after(first)),
             _ => Some(clock.find_deadline_at(timer.clock, first)),
@@ -262,7 +256,7 @@ fn set_timer(id: TimerId, [interval, first]: Setting, flags: i32, unit: u64) -> 
 fn create_alarm(process: &mut Process) {
     let signal = Signal {
         number: SIGALRM,
-        code: FROM_KERNEL,
+        code: SI_KERNEL,
         ..Signal::default()
     };
 

@@ -1,29 +1,22 @@
 //! Reads and writes, for each kind of descriptor.
 
 use crate::descriptors::{Kind, is_blocking};
-use crate::kernel::{self, Errno, Result, SEEK_CUR, SEEK_SET};
+use crate::kernel::{self, Errno, Result};
 use crate::model::clock::MICROSECOND;
 use crate::model::output::OutputStream;
 use crate::model::scheduler::Interest;
-use crate::opening::{O_DSYNC, O_SYNC};
 use crate::pointer::{Buffers, Pointer};
 use crate::sockets::Socket;
 use crate::state::with;
-use crate::wire::events::ERROR;
+use crate::wire::linux::{
+    O_ACCMODE, O_APPEND, O_DSYNC, O_NONBLOCK, O_RDONLY, O_SYNC, PIPE_BUF, POLLERR, RWF_APPEND,
+    RWF_DSYNC, RWF_HIPRI, RWF_NOWAIT, RWF_SYNC, SEEK_CUR, SEEK_SET,
+};
 use crate::{files, readiness, signal_descriptors, signals};
 
-/// A pipe that is ready takes this many bytes without waiting (`PIPE_BUF`).
-const ATOMIC_WRITE_BYTES: usize = 4_096;
 /// About the time of a real write. Two messages thus never have the same microsecond.
 const TIME_OF_WRITE: u64 = 2 * MICROSECOND;
 const COPIED_BYTES: usize = 256 << 10;
-
-// The flags of `preadv2` and `pwritev2`.
-const RWF_HIPRI: i32 = 0x1;
-const RWF_DSYNC: i32 = 0x2;
-const RWF_SYNC: i32 = 0x4;
-const RWF_NOWAIT: i32 = 0x8;
-const RWF_APPEND: i32 = 0x10;
 
 /// Without `offset`, the read moves the position of the descriptor.
 pub(crate) fn read(descriptor: i32, buffers: Buffers<'_>, offset: Option<u64>) -> Result {
@@ -110,7 +103,7 @@ pub(crate) fn copy_file_range(
     if !matches!(kinds, [Kind::File(_), Kind::File(_)]) || flags != 0 {
         return Err(Errno::INVAL);
     }
-    if kernel::get_status_flags(to)? & kernel::O_APPEND != 0 {
+    if kernel::get_status_flags(to)? & O_APPEND != 0 {
         return Err(Errno::BADF);
     }
 
@@ -216,16 +209,12 @@ fn ignore_unless_bad_descriptor(error: Errno) -> Result {
 /// As in the kernel, an error after the first piece ends the call with the size so far.
 fn write_stream(mut descriptor: i32, bytes: &[u8]) -> Result {
     let flags = kernel::get_status_flags(descriptor)?;
-    if flags & kernel::ACCESS_MODE == 0 {
+    if flags & O_ACCMODE == O_RDONLY {
         return Err(Errno::BADF);
     }
 
-    let may_wait = flags & kernel::O_NONBLOCK == 0;
-    let max_piece = if may_wait {
-        ATOMIC_WRITE_BYTES
-    } else {
-        bytes.len()
-    };
+    let may_wait = flags & O_NONBLOCK == 0;
+    let max_piece = if may_wait { PIPE_BUF } else { bytes.len() };
     let mut written = 0;
 
     for piece in bytes.chunks(max_piece.max(1)) {
@@ -238,7 +227,7 @@ fn write_stream(mut descriptor: i32, bytes: &[u8]) -> Result {
             // The real SIGPIPE would have the real id of the process.
             let mut state = [Interest::to_write(descriptor)];
             kernel::poll(&mut state);
-            if state[0].occurred as u32 & ERROR != 0 {
+            if state[0].occurred as u32 & POLLERR != 0 {
                 return signals::raise_broken_pipe();
             }
 

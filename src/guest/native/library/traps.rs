@@ -7,29 +7,28 @@ use crate::context::{self, Context, SYSCALL_BYTES};
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::{SignalAction, SignalContext, SignalInformation};
 use crate::model::clock::ClockKind;
-use crate::model::signals::{FROM_KERNEL, SIGPIPE, SIGSEGV, SIGSYS};
-use crate::signals::SIG_IGN;
 use crate::wire::CODE_OF_SPIN;
+use crate::wire::linux::{
+    SA_NODEFER, SA_ONSTACK, SA_SIGINFO, SI_KERNEL, SIG_IGN, SIGBUS, SIGFPE, SIGHUP, SIGILL, SIGINT,
+    SIGPIPE, SIGQUIT, SIGSEGV, SIGSYS, SIGTERM, SIGTRAP, SIGUSR1, SIGUSR2, SIGXFSZ,
+};
 use crate::{delivery, dispatch, full_disk, go, link, processes, stacks, state, threads, time};
 
-/// SIGILL, SIGTRAP, SIGBUS, SIGFPE and SIGSEGV.
-const FAULTS: [i32; 5] = [4, 5, 7, 8, SIGSEGV];
-/// SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2 and SIGTERM. They must not look like failures of the program.
-const FROM_PEOPLE: [i32; 6] = [1, 2, 3, 10, 12, 15];
-/// SIGPIPE and SIGXFSZ. Their calls also fail.
-const IGNORED: [i32; 2] = [SIGPIPE, 25];
+const FAULTS: [i32; 5] = [SIGILL, SIGTRAP, SIGBUS, SIGFPE, SIGSEGV];
+/// These signals must not look like failures of the program.
+const FROM_PEOPLE: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2, SIGTERM];
+/// The calls that cause these signals also fail.
+const IGNORED: [i32; 2] = [SIGPIPE, SIGXFSZ];
 
 /// The real actions never follow those of the program, and no real signal is ever blocked.
 pub(crate) fn install() -> Result {
-    const SA_SIGINFO: u64 = 4;
-
     let stack = stacks::allocate().ok_or(Errno::NOMEM)?;
     // SAFETY: the stack is new, and is never freed.
     unsafe { kernel::set_signal_stack(stack, stacks::STACK_BYTES) }?;
 
     let action = |handler| SignalAction {
         handler,
-        flags: SA_SIGINFO | delivery::SA_ONSTACK | delivery::SA_NODEFER,
+        flags: SA_SIGINFO | SA_ONSTACK | SA_NODEFER,
         ..SignalAction::default()
     };
     for signal in [SIGSYS].into_iter().chain(FAULTS).chain(FROM_PEOPLE) {
@@ -85,8 +84,8 @@ fn handle_trap(context: &mut Context, information: &SignalInformation) {
     match (information.signal, information.code) {
         (SIGSYS, CODE_OF_SPIN) => threads::sleep_in_loop(),
         (SIGSYS, _) => return handle_system_call(context),
-        (SIGSEGV, FROM_KERNEL) if go::handle_hook(context) => {}
-        (SIGSEGV, FROM_KERNEL) if context.emulate_cycle_counter(read_cycles) => {}
+        (SIGSEGV, SI_KERNEL) if go::handle_hook(context) => {}
+        (SIGSEGV, SI_KERNEL) if context.emulate_cycle_counter(read_cycles) => {}
         _ => delivery::deliver_fault(context, information),
     }
 

@@ -9,9 +9,9 @@ use crate::kernel::Errno;
 use crate::layouts::Time;
 use crate::model::family::FIRST;
 use crate::model::scheduler::{Interest, Wait};
-use crate::model::signals::FROM_KILL;
 use crate::model::turn::{Input, Turn, format_stdin};
 use crate::state::Process;
+use crate::wire::linux::SI_USER;
 use crate::wire::{self, Signal, Slot, requests};
 use crate::{children, futex, go, hooks, kernel, link, readiness, signals, timers};
 
@@ -268,7 +268,7 @@ fn take_next_turn(process: &mut Process) {
 
             let signal = Signal {
                 number,
-                code: FROM_KILL,
+                code: SI_USER,
                 sender: INIT,
                 value: 0,
             };

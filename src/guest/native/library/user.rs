@@ -7,6 +7,7 @@ use crate::kernel::{self, Errno, Result};
 use crate::pointer::Pointer;
 use crate::state::Process;
 use crate::wire::USER;
+use crate::wire::linux::CAP_DAC_READ_SEARCH;
 
 impl Process {
     pub(crate) fn find_user(&self) -> u32 {
@@ -19,7 +20,6 @@ impl Process {
 
 /// Takes the rights of `root` away, so that permissions of files apply as for any other user.
 pub(crate) fn drop_privileges(reads_all_files: bool) -> Result {
-    const CAP_DAC_READ_SEARCH: usize = 2;
     let kept = u64::from(reads_all_files) << CAP_DAC_READ_SEARCH;
 
     // An `execve` that could bring a right back would also make the addresses random again.

@@ -1,8 +1,9 @@
 //! Redirects the functions of the vDSO, which read clocks without a system call.
 
-use crate::kernel::{self, Errno, O_WRONLY, Result};
+use crate::kernel::{self, Errno, Result};
 use crate::layouts::Plain;
 use crate::pointer::{Buffer, Pointer, read_text};
+use crate::wire::linux::{O_WRONLY, SHT_DYNSYM};
 use crate::{host, time};
 
 type Function = unsafe extern "C" fn(usize, usize, usize) -> isize;
@@ -43,7 +44,6 @@ fn getrandom(buffer: Buffer<'_>, flags: u32) -> Result {
 pub(crate) unsafe fn redirect_functions(image: usize) -> Result {
     const SECTION_BYTES: usize = 64;
     const SYMBOL_BYTES: usize = 24;
-    const SHT_DYNSYM: u32 = 11;
 
     /// # Safety
     /// The address must lie in the image.

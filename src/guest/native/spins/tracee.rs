@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::instruction::Registers;
 use crate::guest::wire::CODE_OF_SPIN;
+use crate::guest::wire::linux::NT_X86_XSTATE;
 
 /// The area of `xsave` up to the last register of AVX-512.
 const VECTOR_BYTES: usize = 2_688;
@@ -78,8 +79,6 @@ impl Tracee {
     }
 
     pub(super) fn read_vector_registers(&self) -> Option<[u8; VECTOR_BYTES]> {
-        const NT_X86_XSTATE: usize = 0x202;
-
         let mut bytes = [0; VECTOR_BYTES];
         let mut buffer = libc::iovec {
             iov_base: bytes.as_mut_ptr().cast(),

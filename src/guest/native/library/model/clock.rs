@@ -3,6 +3,11 @@
 //! No simulated time passes during a turn. A program still expects two readings to differ, so its
 //! clocks run slightly ahead until the simulator has caught up.
 
+use crate::wire::linux::{
+    CLOCK_BOOTTIME, CLOCK_BOOTTIME_ALARM, CLOCK_MONOTONIC, CLOCK_MONOTONIC_COARSE,
+    CLOCK_MONOTONIC_RAW, CLOCK_REALTIME, CLOCK_REALTIME_ALARM, CLOCK_REALTIME_COARSE, CLOCK_TAI,
+};
+
 pub(crate) const SECOND: u64 = 1_000_000_000;
 pub(crate) const MILLISECOND: u64 = 1_000_000;
 pub(crate) const MICROSECOND: u64 = 1_000;
@@ -31,11 +36,17 @@ pub(crate) struct Clock {
 }
 
 impl ClockKind {
-    /// Returns `None` also for the clocks of processor time, which have the ids 2, 3 and below 0.
+    /// Returns `None` also for the clocks of processor time, which include all negative ids.
     pub(crate) fn from_id(id: i32) -> Option<ClockKind> {
         match id {
-            0 | 5 | 8 | 11 => Some(ClockKind::Wall),
-            1 | 4 | 6 | 7 | 9 => Some(ClockKind::Monotonic),
+            CLOCK_REALTIME | CLOCK_REALTIME_COARSE | CLOCK_REALTIME_ALARM | CLOCK_TAI => {
+                Some(ClockKind::Wall)
+            }
+            CLOCK_MONOTONIC
+            | CLOCK_MONOTONIC_RAW
+            | CLOCK_MONOTONIC_COARSE
+            | CLOCK_BOOTTIME
+            | CLOCK_BOOTTIME_ALARM => Some(ClockKind::Monotonic),
             _ => None,
         }
     }

@@ -3,15 +3,11 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::wire::events::{END_OF_INPUT, ERROR, HANGUP, READABLE, WRITABLE};
+use crate::wire::events::{READABLE, WRITABLE};
+use crate::wire::linux::{
+    EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, EPOLLET, EPOLLONESHOT, POLLERR, POLLHUP, POLLRDHUP,
+};
 use crate::wire::{Errno, SocketId, SocketState};
-
-const ADD: i32 = 1;
-pub(crate) const DELETE: i32 = 2;
-const MODIFY: i32 = 3;
-
-const ONE_SHOT: u32 = 1 << 30;
-const EDGE_TRIGGERED: u32 = 1 << 31;
 
 pub(crate) type SocketStates = BTreeMap<SocketId, SocketState>;
 /// Has the layout of `struct epoll_event`: the bits, and two words for the program.
@@ -97,11 +93,11 @@ impl EpollSet {
         };
 
         match (operation, self.watches.iter().position(is_same)) {
-            (ADD, None) => self.watches.push(watch),
-            (ADD, Some(_)) => return Err(Errno::EXIST),
-            (MODIFY, Some(index)) => self.watches[index] = watch,
-            (DELETE, Some(index)) => drop(self.watches.remove(index)),
-            (MODIFY | DELETE, None) => return Err(Errno::NOENT),
+            (EPOLL_CTL_ADD, None) => self.watches.push(watch),
+            (EPOLL_CTL_ADD, Some(_)) => return Err(Errno::EXIST),
+            (EPOLL_CTL_MOD, Some(index)) => self.watches[index] = watch,
+            (EPOLL_CTL_DEL, Some(index)) => drop(self.watches.remove(index)),
+            (EPOLL_CTL_MOD | EPOLL_CTL_DEL, None) => return Err(Errno::NOENT),
             _ => return Err(Errno::INVAL),
         }
         Ok(())
@@ -139,19 +135,17 @@ impl EpollSet {
 impl Watch {
     fn find_events(&self, state: &SocketState) -> u32 {
         let wanted = self.wanted[0];
-        let events = state.events & (wanted | ERROR | HANGUP);
+        let events = state.events & (wanted | POLLERR | POLLHUP);
 
         let has_edge = |reported: [u64; 2], index: usize, bits: u32| {
-            let matters = wanted & bits != 0 || events & (ERROR | HANGUP) != 0;
+            let matters = wanted & bits != 0 || events & (POLLERR | POLLHUP) != 0;
             matters && reported[index] != state.edges[index]
         };
         let is_reported = match self.reported {
             None => true,
-            Some(_) if wanted & ONE_SHOT != 0 => false,
-            Some(_) if wanted & EDGE_TRIGGERED == 0 => true,
-            Some(edges) => {
-                has_edge(edges, 0, READABLE | END_OF_INPUT) || has_edge(edges, 1, WRITABLE)
-            }
+            Some(_) if wanted & EPOLLONESHOT != 0 => false,
+            Some(_) if wanted & EPOLLET == 0 => true,
+            Some(edges) => has_edge(edges, 0, READABLE | POLLRDHUP) || has_edge(edges, 1, WRITABLE),
         };
 
         if is_reported { events } else { 0 }
@@ -161,23 +155,23 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::events::IN;
+    use crate::wire::linux::POLLIN;
 
     #[test]
     fn flags_decide_how_often_an_event_repeats() {
         let mut set = EpollSet::default();
         let mut states = SocketStates::new();
 
-        for (socket, flag) in [(1, 0), (2, EDGE_TRIGGERED), (3, ONE_SHOT)] {
+        for (socket, flag) in [(1, 0), (2, EPOLLET), (3, EPOLLONESHOT)] {
             let state = states.entry(socket).or_default();
             state.events = READABLE | WRITABLE;
-            let wanted = [IN | flag, socket as u32, 0];
-            set.control(ADD, (0, socket), wanted).unwrap();
+            let wanted = [POLLIN | flag, socket as u32, 0];
+            set.control(EPOLL_CTL_ADD, (0, socket), wanted).unwrap();
         }
 
         let mut take = |states: &SocketStates, limit| -> Vec<u32> {
             let events = set.take_events(states, limit);
-            assert!(events.iter().all(|event| event[0] == IN));
+            assert!(events.iter().all(|event| event[0] == POLLIN));
             events.iter().map(|event| event[1]).collect()
         };
         assert_eq!(take(&states, 1), [1]);

@@ -3,7 +3,8 @@
 use alloc::vec::Vec;
 
 use super::scheduler::ThreadId;
-use super::signals::{CHILD_HAS_EXITED, MAX_SIGNAL, SIGCHLD, can_queue, to_set};
+use super::signals::{can_queue, to_set};
+use crate::wire::linux::{CLD_EXITED, SIGCHLD, SIGRTMAX};
 use crate::wire::{Errno, Signal, Slot};
 
 pub(crate) const FIRST: Slot = 0;
@@ -144,7 +145,7 @@ impl Family {
         // Only the parent can learn the status.
         let signal = Signal {
             number: SIGCHLD,
-            code: CHILD_HAS_EXITED,
+            code: CLD_EXITED,
             sender: id,
             value: 0,
         };
@@ -208,7 +209,7 @@ impl Family {
             }
         }
 
-        for number in (1..=MAX_SIGNAL).filter(|number| plain & to_set(*number) != 0) {
+        for number in (1..=SIGRTMAX).filter(|number| plain & to_set(*number) != 0) {
             taken.push(Signal {
                 number,
                 ..Signal::default()

@@ -4,6 +4,7 @@
 use alloc::vec::Vec;
 
 use super::random::hash_bytes;
+use crate::wire::linux::DT_DIR;
 
 /// The position behind the last entry.
 pub(crate) const END: u64 = i32::MAX as u64;
@@ -14,13 +15,12 @@ const NAME: usize = 19;
 
 /// Returns the record of a folder.
 pub(crate) fn create_record(name: &[u8]) -> Vec<u8> {
-    const FOLDER: u8 = 4;
     let size = (NAME + name.len() + 1).next_multiple_of(8);
 
     let mut record = [
         &[0; SIZE][..],
         &(size as u16).to_le_bytes(),
-        &[FOLDER],
+        &[DT_DIR],
         name,
     ]
     .concat();

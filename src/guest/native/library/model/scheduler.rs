@@ -416,7 +416,7 @@ mod tests {
 
     use super::*;
 
-    const FUTEX: Wait = Wait::Futex {
+    const ON_FUTEX: Wait = Wait::Futex {
         address: 8,
         mask: u32::MAX,
         is_shared: false,
@@ -444,7 +444,7 @@ mod tests {
     #[test]
     fn seeds_give_every_order_and_repeat_it() {
         let list_order = |seed| -> Vec<ThreadId> {
-            let mut scheduler = create_waiters(seed, &[const { (FUTEX, None) }; 3]);
+            let mut scheduler = create_waiters(seed, &[const { (ON_FUTEX, None) }; 3]);
             scheduler.wake(usize::MAX, |_| true);
             let order = run_all(&mut scheduler);
             order.iter().map(|(thread, _)| *thread).collect()
@@ -457,19 +457,23 @@ mod tests {
 
     #[test]
     fn oldest_waiter_of_a_futex_wakes_first() {
-        let waits = [(Wait::Sleep, None), (FUTEX, None), (FUTEX, None)];
+        let waits = [(Wait::Sleep, None), (ON_FUTEX, None), (ON_FUTEX, None)];
         let mut scheduler = create_waiters(0, &waits);
 
-        assert_eq!(scheduler.wake(1, |wait| *wait == FUTEX), 1);
+        assert_eq!(scheduler.wake(1, |wait| *wait == ON_FUTEX), 1);
         assert_eq!(run_all(&mut scheduler), [(2, Wakeup::Event)]);
 
         assert_eq!(scheduler.requeue(8, 16, 5), 1);
-        assert_eq!(scheduler.wake(1, |wait| *wait == FUTEX), 0);
+        assert_eq!(scheduler.wake(1, |wait| *wait == ON_FUTEX), 0);
     }
 
     #[test]
     fn deadline_and_signal_end_only_their_waits() {
-        let waits = [(Wait::Sleep, Some(20)), (FUTEX, Some(10)), (FUTEX, None)];
+        let waits = [
+            (Wait::Sleep, Some(20)),
+            (ON_FUTEX, Some(10)),
+            (ON_FUTEX, None),
+        ];
         let mut scheduler = create_waiters(0, &waits);
         assert_eq!(scheduler.find_next_deadline(None), Some(10));
 
@@ -484,7 +488,7 @@ mod tests {
     #[test]
     fn step_of_the_wall_clock_moves_only_its_own_deadlines() {
         let mut scheduler = create_waiters(0, &[(Wait::Sleep, Some(30))]);
-        scheduler.block(FUTEX, Some(20), ClockKind::Wall);
+        scheduler.block(ON_FUTEX, Some(20), ClockKind::Wall);
 
         for (step, deadline) in [(5, 15), (-100, 30), (1_000, 0)] {
             scheduler.follow_wall_clock(step);
@@ -570,7 +574,7 @@ mod tests {
         };
         assert_eq!(count_stalls(&mut Scheduler::new(1, 0, true), 0), 0);
 
-        let mut scheduler = create_waiters(0, &[(FUTEX, None)]);
+        let mut scheduler = create_waiters(0, &[(ON_FUTEX, None)]);
         let stalls = [0, 19, 20].map(|ms| count_stalls(&mut scheduler, ms * MILLISECOND));
         assert_eq!(stalls, [1, 0, 1]);
     }

@@ -1,25 +1,9 @@
-//! The numbers of signals, and those that are pending for a thread or a process.
+//! The signals that are pending for a thread or a process.
 
 use alloc::vec::Vec;
 
 use crate::wire::Signal;
-
-pub(crate) const SIGKILL: i32 = 9;
-pub(crate) const SIGSEGV: i32 = 11;
-pub(crate) const SIGPIPE: i32 = 13;
-pub(crate) const SIGALRM: i32 = 14;
-pub(crate) const SIGCHLD: i32 = 17;
-pub(crate) const SIGSTOP: i32 = 19;
-pub(crate) const SIGSYS: i32 = 31;
-pub(crate) const MAX_SIGNAL: i32 = 64;
-
-// The values of `si_code`.
-pub(crate) const FROM_KILL: i32 = 0;
-pub(crate) const FROM_TIMER: i32 = -2;
-pub(crate) const FROM_THREAD: i32 = -6;
-pub(crate) const FROM_KERNEL: i32 = 0x80;
-pub(crate) const CHILD_HAS_EXITED: i32 = 1;
-pub(crate) const CHILD_WAS_KILLED: i32 = 2;
+use crate::wire::linux::{SI_TIMER, SIGSYS};
 
 /// Bit 0 is signal 1.
 pub(crate) const fn to_set(signal: i32) -> u64 {
@@ -40,7 +24,7 @@ impl PendingSignals {
         // A timer has at most one signal under way.
         let is_same = |other: &Signal| {
             other.number == signal.number
-                && (!can_queue(signal.number) || signal.code == FROM_TIMER && *other == signal)
+                && (!can_queue(signal.number) || signal.code == SI_TIMER && *other == signal)
         };
 
         if !self.0.iter().any(is_same) {

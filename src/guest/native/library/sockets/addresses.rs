@@ -3,8 +3,9 @@
 use alloc::vec::Vec;
 use core::net::{Ipv4Addr, Ipv6Addr};
 
-use super::{AF_INET, AF_INET6, AF_NETLINK, read_family};
+use super::read_family;
 use crate::kernel::{Errno, Result};
+use crate::wire::linux::{AF_INET, AF_INET6, AF_NETLINK};
 use crate::wire::{SocketAddress, ipv6};
 
 pub(super) fn decode_ipv4(address: &[u8]) -> Result<SocketAddress> {

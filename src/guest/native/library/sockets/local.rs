@@ -7,14 +7,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 
-use super::{
-    AF_INET, AF_INET6, AF_UNIX, Direction, MSG_DONTWAIT, MSG_NOSIGNAL, MSG_PEEK, MSG_WAITALL,
-    OptionName, Outgoing, SOCK_STREAM, read_family,
-};
+use super::{Direction, Outgoing, read_family};
 use crate::denials::{deny, refuse_call};
 use crate::descriptors::{Kind, check_access};
 use crate::folders::{self, Change};
-use crate::kernel::{self, AT_FDCWD, Errno, O_NONBLOCK, Received, Result};
+use crate::kernel::{self, Errno, Received, Result};
 use crate::model::clock::{MICROSECOND, MILLISECOND, join_time};
 use crate::model::paths::Anchor;
 use crate::model::random::hash_bytes;
@@ -22,17 +19,17 @@ use crate::model::scheduler::Interest;
 use crate::paths::Place;
 use crate::pointer::Buffers;
 use crate::state::{Process, with};
+use crate::wire::linux::{
+    AF_INET, AF_INET6, AF_UNIX, AF_UNSPEC, AT_FDCWD, MSG_DONTWAIT, MSG_NOSIGNAL, MSG_PEEK,
+    MSG_WAITALL, O_NONBLOCK, OptionName, SCM_CREDENTIALS, SCM_RIGHTS, SO_ACCEPTCONN, SO_PEERCRED,
+    SO_RCVTIMEO, SO_SNDTIMEO, SO_TYPE, SOCK_STREAM, SOL_SOCKET,
+};
 use crate::wire::{USER, requests};
 use crate::{groups, host, readiness, threads};
 
-const SOL_SOCKET: u32 = 1;
-const TYPE: OptionName = (SOL_SOCKET, 3);
-const PEER_CREDENTIALS: OptionName = (SOL_SOCKET, 17);
 /// In the order of `Direction`.
-const TIMEOUTS: [OptionName; 2] = [(SOL_SOCKET, 20), (SOL_SOCKET, 21)];
+const TIMEOUTS: [OptionName; 2] = [SO_RCVTIMEO, SO_SNDTIMEO];
 
-const SCM_RIGHTS: u32 = 1;
-const SCM_CREDENTIALS: u32 = 2;
 /// `struct cmsghdr` has the size, the level and the type.
 const CONTROL_HEADER_BYTES: usize = 16;
 /// More than the most descriptors of a message need.
@@ -115,11 +112,10 @@ impl LocalSocket {
 
     /// Returns the new descriptor, and the address of its peer.
     pub(super) fn accept(mut self, flags: usize) -> Result<(i32, Vec<u8>)> {
-        const IS_LISTENING: OptionName = (SOL_SOCKET, 30);
         demand_host("accept");
 
         let is_ready = kernel::poll(&mut [Interest::to_read(self.descriptor)]) > 0;
-        if !is_ready && self.read_number(IS_LISTENING) != 0 {
+        if !is_ready && self.read_number(SO_ACCEPTCONN) != 0 {
             let deadline = self.find_deadline(Direction::Input);
             self.descriptor = Direction::Input.wait(self.descriptor, 0, deadline)?;
         }
@@ -136,7 +132,7 @@ impl LocalSocket {
     pub(super) fn get_option(self, name: OptionName, limit: usize) -> Result<Vec<u8>> {
         let mut value = kernel::get_option(self.descriptor, name, limit)?;
 
-        if name == PEER_CREDENTIALS {
+        if name == SO_PEERCRED {
             hide_credentials(&mut value);
         }
         Ok(value)
@@ -193,7 +189,7 @@ impl LocalSocket {
         flags: usize,
     ) -> Result<Received> {
         let needs_all = flags & (MSG_WAITALL | MSG_PEEK) == MSG_WAITALL
-            && self.read_number(TYPE) == SOCK_STREAM as u32;
+            && self.read_number(SO_TYPE) == SOCK_STREAM as u32;
         let max_control_bytes = max_control_bytes.min(MAX_CONTROL_BYTES);
 
         let mut deadline = None;
@@ -313,8 +309,6 @@ fn read_name(address: &[u8]) -> Result<&[u8]> {
 
 /// Only the sockets of the host exist.
 fn locate_peer(address: &[u8]) -> Result<Vec<u8>> {
-    const AF_UNSPEC: u16 = 0;
-
     if read_family(address)? == AF_UNSPEC {
         return Ok(address.to_vec());
     }

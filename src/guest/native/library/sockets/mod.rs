@@ -13,7 +13,7 @@ pub(crate) use self::network::{count_bytes, find_inherited_sockets};
 use crate::call::Call;
 use crate::denials::deny;
 use crate::descriptors::{Kind, is_blocking};
-use crate::kernel::{self, Errno, O_CLOEXEC, O_NONBLOCK, Received, Result};
+use crate::kernel::{self, Errno, Received, Result};
 use crate::layouts::Time;
 use crate::model::scheduler::Interest;
 use crate::model::spin::Poll;
@@ -22,27 +22,15 @@ use crate::state::with;
 use crate::structures::{Message, Messages, SizedOutput};
 use crate::wire::Protocol;
 use crate::wire::calls::numbers as nr;
+use crate::wire::linux::{
+    __X32_SYSCALL_BIT, AF_INET, AF_INET6, AF_NETLINK, AF_UNIX, AUDIT_ARCH_X86_64, BPF_ABS, BPF_JEQ,
+    BPF_JGE, BPF_JMP, BPF_LD, BPF_RET, IPPROTO_TCP, IPPROTO_UDP, MSG_DONTWAIT, MSG_NOSIGNAL,
+    MSG_OOB, MSG_WAITFORONE, NETLINK_ROUTE, O_CLOEXEC, O_NONBLOCK, OptionName, SECCOMP_RET_ALLOW,
+    SECCOMP_RET_ERRNO, SOCK_DGRAM, SOCK_RAW, SOCK_STREAM,
+};
 use crate::{host, readiness, signals, threads, time};
 
-const AF_UNIX: u16 = 1;
-const AF_INET: u16 = 2;
-const AF_INET6: u16 = 10;
-const AF_NETLINK: u16 = 16;
-const SOCK_STREAM: usize = 1;
-const SOCK_DGRAM: usize = 2;
-const SOCK_RAW: usize = 3;
 const DESCRIPTOR_FLAGS: usize = O_NONBLOCK | O_CLOEXEC;
-
-const MSG_OOB: usize = 0x1;
-const MSG_PEEK: usize = 0x2;
-const MSG_TRUNC: usize = 0x20;
-const MSG_DONTWAIT: usize = 0x40;
-const MSG_WAITALL: usize = 0x100;
-const MSG_NOSIGNAL: usize = 0x4000;
-const MSG_WAITFORONE: usize = 0x1_0000;
-
-/// A level and a name.
-type OptionName = (u32, u32);
 
 #[derive(Clone, Copy)]
 pub(crate) enum Socket {
@@ -67,39 +55,32 @@ struct Outgoing<'a> {
 
 /// Even a call that passed the library could then create only Unix sockets.
 pub(crate) fn forbid_real_network() -> Result {
-    const ARCHITECTURE: u32 = 0xc000_003e;
-    const FIRST_X32_CALL: u32 = 0x4000_0000;
-    const ALLOW: u32 = 0x7fff_0000;
-    const FAIL_WITH_EACCES: u32 = 0x0005_0000 | 13;
+    const FAIL_WITH_EACCES: u32 = SECCOMP_RET_ERRNO | Errno::ACCES.0 as u32;
 
     // An instruction has a code, the distances of its two jumps, and a value.
     let encode = |code: u64, yes: u64, no: u64, value: u32| {
         code | yes << 16 | no << 24 | u64::from(value) << 32
     };
-    let load = |offset| encode(0x20, 0, 0, offset);
-    let jump_if_equal = |value, yes, no| encode(0x15, yes, no, value);
-    let jump_if_at_least = |value, yes, no| encode(0x35, yes, no, value);
-    let end = |result| encode(0x06, 0, 0, result);
+    let load = |offset| encode(BPF_LD | BPF_ABS, 0, 0, offset);
+    let jump_if_equal = |value, yes, no| encode(BPF_JMP | BPF_JEQ, yes, no, value);
+    let jump_if_at_least = |value, yes, no| encode(BPF_JMP | BPF_JGE, yes, no, value);
+    let end = |result| encode(BPF_RET, 0, 0, result);
 
     kernel::install_filter(&[
         load(4),
-        jump_if_equal(ARCHITECTURE, 0, 7),
+        jump_if_equal(AUDIT_ARCH_X86_64, 0, 7),
         load(0),
-        jump_if_at_least(FIRST_X32_CALL, 5, 0),
+        jump_if_at_least(__X32_SYSCALL_BIT, 5, 0),
         jump_if_equal(nr::io_uring_setup as u32, 4, 0),
         jump_if_equal(nr::socket as u32, 0, 2),
         load(16),
         jump_if_equal(AF_UNIX.into(), 0, 1),
-        end(ALLOW),
+        end(SECCOMP_RET_ALLOW),
         end(FAIL_WITH_EACCES),
     ])
 }
 
 pub(crate) fn socket(call: &Call, family: i32, kind: usize, protocol: i32) -> Result {
-    const TCP: i32 = 6;
-    const UDP: i32 = 17;
-    const NETLINK_ROUTE: i32 = 0;
-
     let family = u16::try_from(family).map_err(|_| Errno::AFNOSUPPORT)?;
     let open =
         |protocol| NetworkSocket::open(protocol, family == AF_INET6, kind & DESCRIPTOR_FLAGS);
@@ -115,8 +96,8 @@ pub(crate) fn socket(call: &Call, family: i32, kind: usize, protocol: i32) -> Re
         (AF_INET | AF_INET6, SOCK_STREAM | SOCK_DGRAM, _, false) => call.forward(),
         (.., false) => deny(format_args!("to inspect the network"), Errno::AFNOSUPPORT),
 
-        (AF_INET | AF_INET6, SOCK_STREAM, 0 | TCP, _) => open(Protocol::Tcp),
-        (AF_INET | AF_INET6, SOCK_DGRAM, 0 | UDP, _) => open(Protocol::Udp),
+        (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP, _) => open(Protocol::Tcp),
+        (AF_INET | AF_INET6, SOCK_DGRAM, 0 | IPPROTO_UDP, _) => open(Protocol::Udp),
         (AF_NETLINK, SOCK_RAW | SOCK_DGRAM, NETLINK_ROUTE, _) => open(Protocol::Netlink),
 
         (AF_INET | AF_INET6, SOCK_RAW, ..) => deny(format_args!("a raw socket"), Errno::PERM),

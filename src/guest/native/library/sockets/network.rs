@@ -6,17 +6,20 @@
 use alloc::vec::Vec;
 use core::net::Ipv4Addr;
 
-use super::{
-    AF_INET, Direction, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, OptionName, Outgoing, SOCK_STREAM,
-    addresses, read_family,
-};
+use super::{Direction, Outgoing, addresses, read_family};
 use crate::denials::{deny, log_failure};
 use crate::descriptors::Kind;
 use crate::kernel::{self, Errno, Received, Result};
 use crate::link;
 use crate::pointer::Buffers;
 use crate::state::{Process, with};
-use crate::wire::events::{ERROR, WRITABLE};
+use crate::wire::events::WRITABLE;
+use crate::wire::linux::{
+    AF_INET, AF_UNSPEC, IP_PKTINFO, IP_RECVERR, IP_RECVORIGDSTADDR, IP_RECVTOS, IP_RECVTTL,
+    IPV6_PKTINFO, IPV6_RECVERR, IPV6_RECVHOPLIMIT, IPV6_RECVPKTINFO, IPV6_RECVTCLASS, MSG_CTRUNC,
+    MSG_MORE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, OptionName, POLLERR, SHUT_RD, SHUT_RDWR, SHUT_WR,
+    SO_RCVLOWAT, SO_TIMESTAMP, SO_TIMESTAMPING, SO_TIMESTAMPNS, SOCK_STREAM,
+};
 use crate::wire::{
     self, Accepted, Protocol, QueuedBytes, SocketAddress, SocketId, SocketRequest, TypedRequest,
     ipv6, requests,
@@ -24,13 +27,6 @@ use crate::wire::{
 
 /// A program that offers far more than fits would otherwise copy it all in each call.
 const MAX_BYTES_PER_REQUEST: usize = 128 << 10;
-const AF_UNSPEC: u16 = 0;
-const MSG_CTRUNC: u32 = 8;
-
-// The levels of options and of control messages.
-const IP: u32 = 0;
-const SOCKET: u32 = 1;
-const IPV6: u32 = 41;
 
 #[derive(Clone, Copy)]
 pub(crate) struct NetworkSocket {
@@ -153,13 +149,13 @@ impl NetworkSocket {
     }
 
     pub(super) fn shut_down(self, how: i32) -> Result {
-        if !(0..=2).contains(&how) {
+        if !(SHUT_RD..=SHUT_RDWR).contains(&how) {
             return Err(Errno::INVAL);
         }
 
         self.execute(requests::Shutdown {
-            ends_input: how != 1,
-            ends_output: how != 0,
+            ends_input: how != SHUT_WR,
+            ends_output: how != SHUT_RD,
         })
     }
 
@@ -176,22 +172,21 @@ impl NetworkSocket {
         let turns_on = value.iter().any(|byte| *byte != 0);
         match (level, name) {
             _ if !turns_on => {}
-            // `IPV6_RECVHOPLIMIT` and `IPV6_RECVTCLASS`.
-            (IPV6, 51 | 66) => {
+            IPV6_RECVHOPLIMIT | IPV6_RECVTCLASS => {
                 return deny(
                     format_args!("to get control messages of IPv6, with the socket option {name}"),
                     Errno::NOPROTOOPT,
                 );
             }
-            // `IP_RECVTTL`, `IP_RECVTOS`, `IP_RECVORIGDSTADDR` and the timestamps.
-            (IP, 12 | 13 | 20) | (SOCKET, 29 | 35 | 37) => {
+            IP_RECVTTL | IP_RECVTOS | IP_RECVORIGDSTADDR | SO_TIMESTAMP | SO_TIMESTAMPNS
+            | SO_TIMESTAMPING => {
                 return deny(
                     format_args!("to get control messages of IP, with the socket option {name}"),
                     Errno::NOPROTOOPT,
                 );
             }
-            // `IP_RECVERR` and `IPV6_RECVERR`. The C library could ask no name server after an error.
-            (IP, 11) | (IPV6, 25) => {
+            // The C library could ask no name server after an error.
+            IP_RECVERR | IPV6_RECVERR => {
                 log_failure(format_args!("to get a queue of errors of a socket"))
             }
             _ => {}
@@ -227,8 +222,6 @@ impl NetworkSocket {
 
     /// A datagram never waits for room.
     fn send_datagram(self, outgoing: &Outgoing<'_>) -> Result {
-        const MSG_MORE: usize = 0x8000;
-
         if outgoing.flags & MSG_MORE != 0 {
             return deny(
                 format_args!("to join datagrams with `MSG_MORE`"),
@@ -299,10 +292,6 @@ impl NetworkSocket {
     /// Returns the control messages of `IP_PKTINFO` and `IPV6_RECVPKTINFO` (`man 7 ip`, `man 7 ipv6`), with
     /// which servers of DNS learn their own address. Each interface has one.
     fn describe_arrival(self, sender: SocketAddress) -> Vec<u8> {
-        const IP_PKTINFO: u32 = 8;
-        const IPV6_RECVPKTINFO: u32 = 49;
-        const IPV6_PKTINFO: u32 = 50;
-
         let own = with(|process| process.node.settings.address);
         let (interface, address) = match sender.host {
             ipv6::LOOPBACK => (1u32, ipv6::LOOPBACK),
@@ -315,7 +304,7 @@ impl NetworkSocket {
                 .is_ok_and(|value| value.iter().any(|byte| *byte != 0))
         };
         let mut control = Vec::new();
-        let mut add = |level: u32, kind: u32, body: &[u8]| {
+        let mut add = |(level, kind): OptionName, body: &[u8]| {
             control.extend((16 + body.len()).to_le_bytes());
             control.extend([level, kind].map(u32::to_le_bytes).as_flattened());
             control.extend(body);
@@ -323,16 +312,15 @@ impl NetworkSocket {
         };
 
         let index = interface.to_le_bytes();
-        if self.is_ipv6 && is_on((IPV6, IPV6_RECVPKTINFO)) {
+        if self.is_ipv6 && is_on(IPV6_RECVPKTINFO) {
             add(
-                IPV6,
                 IPV6_PKTINFO,
                 &[&ipv6::expand(address).octets()[..], &index].concat(),
             );
         }
-        if address != ipv6::LOOPBACK && is_on((IP, IP_PKTINFO)) {
+        if address != ipv6::LOOPBACK && is_on(IP_PKTINFO) {
             let bytes = address.to_be_bytes();
-            add(IP, IP_PKTINFO, [index, bytes, bytes].as_flattened());
+            add(IP_PKTINFO, [index, bytes, bytes].as_flattened());
         }
         control
     }
@@ -363,7 +351,7 @@ impl NetworkSocket {
 
             with(Process::count_progress);
             // The next call must get the error.
-            if sent == bytes.len() || sent > 0 && self.read_events() & ERROR != 0 {
+            if sent == bytes.len() || sent > 0 && self.read_events() & POLLERR != 0 {
                 return Ok(sent);
             }
         }
@@ -406,7 +394,7 @@ impl NetworkSocket {
             };
 
             // The next call must get the error.
-            if !bytes.is_empty() && (error.is_some() || self.read_events() & ERROR != 0) {
+            if !bytes.is_empty() && (error.is_some() || self.read_events() & POLLERR != 0) {
                 return Ok(bytes);
             }
             error.map_or(Ok(()), Err)?;
@@ -415,8 +403,6 @@ impl NetworkSocket {
 
     /// Returns the number of bytes for which a blocking read waits.
     fn read_low_water(self) -> usize {
-        const SO_RCVLOWAT: OptionName = (1, 18);
-
         let state = with(|process| process.descriptors.sockets.get(&self.id).copied());
         let value = state
             .filter(|state| state.has_low_water)
