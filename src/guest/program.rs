@@ -33,9 +33,9 @@ settings! {
         /// Number of processors that a native program sees. Runtimes such as tokio start as many
         /// threads. One thread runs at a time in any case. The default is 8.
         pub(super) cpus: u32 = const { 8 }, KeyKind::count(1..=64, "processors");
-        /// By default, another thread of a native program can take over at each system call,
-        /// allocation or lock, and a thread can stall for up to 3 ms. If false, a thread runs until
-        /// it waits or yields.
+        /// By default, another thread of a native program can take over at most system calls and
+        /// at each allocation or lock, and a thread can stall for up to 3 ms. If false, a thread
+        /// runs until it waits or yields.
         pub(super) preemption: bool = const { true };
         /// Number of values of `PYTHONHASHSEED`, of which each process of Python draws one. With 1,
         /// all nodes hash strings alike, which real processes do not.

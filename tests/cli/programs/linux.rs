@@ -9,8 +9,8 @@ use super::{find_check, has_interpreter, parse_results};
 use crate::folder::Folder;
 use crate::support::root;
 
-const VALID: i32 = 0;
-const INVALID: i32 = 1;
+pub(super) const VALID: i32 = 0;
+pub(super) const INVALID: i32 = 1;
 const UNKNOWN: i32 = 3;
 
 /// Returns `None` without Python.
@@ -25,14 +25,21 @@ pub(super) fn open_cases() -> Option<Folder> {
 }
 
 /// Writes `test.toml`, in which the host runs `program` beside a client that needs no server.
-fn write_scenario(folder: &Folder, program: &str, rest: &str) {
+pub(super) fn write_scenario(folder: &Folder, program: &str, rest: &str) {
     folder.write(
         "test.toml",
         format!("extends = 'alone.toml'\nservers.bin = '{program}'\n{rest}"),
     );
 }
 
-fn read_log(folder: &Folder) -> String {
+/// `arguments` are those of `cc`, separated by spaces.
+pub(super) fn compile(folder: &Folder, arguments: &str) {
+    let mut compiler = Command::new("cc");
+    compiler.arg("-pthread").args(arguments.split(' '));
+    assert!(compiler.current_dir(&folder.0).status().unwrap().success());
+}
+
+pub(super) fn read_log(folder: &Folder) -> String {
     folder.read("results/test/0x0/n0.log")
 }
 
@@ -89,9 +96,7 @@ fn calls_follow_their_man_pages() {
     let Some(folder) = open_cases() else { return };
 
     for name in ["timer-value", "robust-mutex"] {
-        let mut compiler = Command::new("cc");
-        compiler.args(["-pthread", &format!("{name}.c"), "-o", name]);
-        assert!(compiler.current_dir(&folder.0).status().unwrap().success());
+        compile(&folder, &format!("{name}.c -o {name}"));
     }
 
     for program in [
@@ -129,9 +134,7 @@ fn signals_and_segments_are_those_of_linux_also_in_a_static_executable() {
 
     for name in ["handlers", "segments"] {
         for linking in ["-pie", "-static"] {
-            let mut compiler = Command::new("cc");
-            compiler.args(["-pthread", linking, &format!("{name}.c"), "-lm", "-o", name]);
-            assert!(compiler.current_dir(&folder.0).status().unwrap().success());
+            compile(&folder, &format!("{linking} {name}.c -lm -o {name}"));
             assert!(
                 Command::new(folder.0.join(name))
                     .status()

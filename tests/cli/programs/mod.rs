@@ -16,6 +16,7 @@ mod native;
 mod omissions;
 mod power_cuts;
 mod real_processes;
+mod scheduling;
 mod send_buffers;
 mod server_commands;
 mod server_restarts;

@@ -31,15 +31,13 @@ pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
         );
     };
 
-    // Allocators make these calls while they hold a lock that only spins.
-    let changes_mappings = matches!(
-        call.number(),
-        nr::mmap | nr::munmap | nr::mremap | nr::mprotect
-    );
-
     let result = match support {
-        Support::Simulated if !changes_mappings => schedule_and_execute(call, context),
-        Support::Simulated | Support::Forwarded | Support::Ignored => execute(call, context),
+        Support::Simulated | Support::Forwarded | Support::Ignored => {
+            match is_checkpoint(call, support) {
+                true => schedule_and_execute(call, context),
+                false => execute(call, context),
+            }
+        }
         Support::Fails(error) => deny(format_args!("`{name}`"), error),
         Support::Refused(remedy) => refuse_call(name, remedy),
     };
@@ -48,6 +46,18 @@ pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
         report_call(name, call, result);
     }
     result
+}
+
+/// A preempted allocator can hold a lock that only spins. `native/spins` ends the loops that wait for it.
+///
+/// Nodes of Maelstrom have fewer checkpoints, because a further one would change their stored seeds.
+fn is_checkpoint(call: &Call, support: Support) -> bool {
+    let changes_mappings = matches!(
+        call.number(),
+        nr::mmap | nr::munmap | nr::mremap | nr::mprotect
+    );
+
+    host::is_simulated() || matches!(support, Support::Simulated) && !changes_mappings
 }
 
 fn schedule_and_execute(call: &Call, context: &mut Context) -> Result {

@@ -121,6 +121,18 @@ impl Process {
         self.busy_time += time;
     }
 
+    /// Returns the time for which the running thread must now sleep.
+    fn count_call(&mut self) -> Option<u64> {
+        let now = self.node.clock.now;
+        if !self.node.settings.is_on_host {
+            return self.node.calls.count(now).filter(|_| self.can_end_loop());
+        }
+
+        let thread = self.threads.by_id.get_mut(&self.scheduler.running());
+        let thread = thread.expect("the running thread exists");
+        self.node.calls.count_on_host(now, &mut thread.spin)
+    }
+
     fn find_rivals(&self) -> Rivals {
         let node = &self.node;
 
@@ -244,18 +256,20 @@ pub(crate) fn yield_now() -> Result {
 
 /// Lets the thread sleep if it only polls.
 pub(crate) fn count_poll(poll: Poll) {
-    if let Some(sleep) = with(|process| process.running_thread().spin.count(poll)) {
+    let sleep = with(|process| {
+        if poll == Poll::Attempt {
+            process.node.calls.on_attempt();
+        }
+        process.running_thread().spin.count(poll)
+    });
+
+    if let Some(sleep) = sleep {
         suspend_spinning_thread(sleep);
     }
 }
 
 pub(crate) fn count_call() {
-    let sleep = with(|process| {
-        let sleep = process.node.calls.count(process.node.clock.now);
-        sleep.filter(|_| process.can_end_loop())
-    });
-
-    if let Some(sleep) = sleep {
+    if let Some(sleep) = with(Process::count_call) {
         reschedule(|process| {
             process.count_busy_time(sleep);
             process.suspend_running_thread(Wait::Sleep, sleep);

@@ -1,6 +1,6 @@
-//! Recognises a thread that waits in a loop. Such a loop would never let the simulated time pass.
+//! Lets the simulated time pass for a thread that waits in a loop, or that works for long.
 
-use super::clock::MILLISECOND;
+use super::clock::{MICROSECOND, MILLISECOND};
 
 /// Programs that do work also read the clock thousands of times without a wait, and take more locks.
 const FIRST_LIMIT: u32 = 1_000_000;
@@ -20,14 +20,17 @@ const TIME_OF_SLOW_READING: u64 = 1_024;
 /// About the time of a real reading, in nanoseconds.
 const TIME_OF_FAST_READING: u64 = 25;
 
-/// Any call can be part of a waiting loop, such as `stat`. Few programs make so many without a rest.
-const FREE_CALLS: u32 = 20_000;
-/// Further calls take about as long as on Linux.
+/// A system call with the computation before it. Measured on Linux as processor time per call: 0.4 µs for
+/// `dd bs=1`, 1.4 µs for `find`, 12 µs for a shell script, and 23 µs for the boot of Erlang.
+const TIME_OF_CALL: u64 = 4 * MICROSECOND;
+/// Each sleep costs a turn, so one pays for many calls.
 const CALLS_PER_SLEEP: u32 = 1_000;
-const SLEEP_FOR_CALLS: u64 = 4 * MILLISECOND;
+const SLEEP_FOR_CALLS: u64 = CALLS_PER_SLEEP as u64 * TIME_OF_CALL;
+/// For a node of Maelstrom, only a waiting loop should take time. Few others make so many calls.
+const FREE_CALLS: u32 = 20_000;
 
 /// A call that a waiting loop can repeat. The value is its weight.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Poll {
     Lock = 1,
     ClockReading = 10,
@@ -41,6 +44,8 @@ pub(crate) struct SpinDetector {
     sleeps: u32,
     /// `None` unless the thread has been spinning since its last real wait.
     next_sleep: Option<u64>,
+    /// The further calls for which the thread has already slept.
+    paid_calls: u32,
 }
 
 impl SpinDetector {
@@ -82,11 +87,16 @@ impl SpinDetector {
     }
 }
 
-/// Lets the time pass for a node that makes calls without ever becoming idle. Its threads and processes can
-/// wake each other forever, so their waits do not count as rest.
+/// Lets the time pass for the calls of a node. Its threads and processes can wake each other forever, so
+/// the meter counts them together, and their waits do not count as rest.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct CallMeter {
+    /// For a node of Maelstrom, the calls since its last message or idle time.
     calls: u32,
+    /// On a host, the time at which the calls so far would have ended.
+    end_of_calls: u64,
+    /// True if a thread has gone to sleep for these calls in this turn.
+    is_paid: bool,
     end_of_sleep: u64,
 }
 
@@ -102,12 +112,38 @@ impl CallMeter {
         })
     }
 
+    /// Returns the time for which `thread` must now sleep.
+    ///
+    /// Once the calls are far ahead of the clock, each thread sleeps at its next one, so the turn ends.
+    /// The sleep pays for calls of its own, so that a busy thread cannot starve the others.
+    pub(crate) fn count_on_host(&mut self, now: u64, thread: &mut SpinDetector) -> Option<u64> {
+        self.end_of_calls = self.end_of_calls.max(now) + TIME_OF_CALL;
+
+        thread.paid_calls = thread.paid_calls.saturating_sub(1);
+        if thread.paid_calls > 0 || self.end_of_calls - now <= SLEEP_FOR_CALLS {
+            return None;
+        }
+
+        thread.paid_calls = CALLS_PER_SLEEP + 1;
+        self.is_paid = true;
+        self.end_of_sleep = now + SLEEP_FOR_CALLS;
+        Some(SLEEP_FOR_CALLS)
+    }
+
+    /// The last call was only a [`Poll::Attempt`]. An idle thread that polls must stay able to react.
+    pub(crate) fn on_attempt(&mut self) {
+        self.end_of_calls = self.end_of_calls.saturating_sub(TIME_OF_CALL);
+    }
+
     /// The node has read or written a message.
     pub(crate) fn on_progress(&mut self) {
         self.calls = 0;
     }
 
     pub(crate) fn on_end_of_turn(&mut self, now: u64) {
+        if core::mem::take(&mut self.is_paid) {
+            self.end_of_calls = now;
+        }
         if !self.is_sleeping(now) {
             self.calls = 0;
         }
@@ -167,6 +203,76 @@ mod tests {
             meter.take_sleep();
         }
         assert_eq!(meter.find_allowance(), 2_048);
+    }
+
+    /// Returns the number of calls that `thread` makes before it must sleep.
+    fn call_until_sleep(meter: &mut CallMeter, now: u64, thread: &mut SpinDetector) -> usize {
+        let sleeps = (0..100_000).map(|_| meter.count_on_host(now, thread));
+        sleeps.take_while(Option::is_none).count()
+    }
+
+    #[test]
+    fn calls_on_a_host_take_their_time_in_few_sleeps() {
+        let mut meter = CallMeter::default();
+        let mut thread = SpinDetector::default();
+
+        for now in (0..10).map(|turn| turn * SLEEP_FOR_CALLS) {
+            assert_eq!(call_until_sleep(&mut meter, now, &mut thread), 1_000);
+            meter.on_end_of_turn(now);
+        }
+    }
+
+    #[test]
+    fn only_time_makes_up_for_calls_on_a_host() {
+        let find_turn_of_sleep = |time_between_turns: u64| {
+            let mut meter = CallMeter::default();
+
+            (1..100).find(|turn| {
+                let now = turn * time_between_turns;
+                let mut thread = SpinDetector::default();
+                let sleeps = (0..300).any(|_| meter.count_on_host(now, &mut thread).is_some());
+
+                meter.on_progress();
+                meter.on_end_of_turn(now);
+                sleeps
+            })
+        };
+
+        assert_eq!(find_turn_of_sleep(25 * MICROSECOND), Some(4));
+        assert_eq!(find_turn_of_sleep(300 * TIME_OF_CALL), None);
+    }
+
+    #[test]
+    fn busy_thread_delays_another_one_only_once() {
+        let mut meter = CallMeter::default();
+        let [mut busy, mut other] = [(); 2].map(|()| SpinDetector::default());
+
+        for (now, calls_of_other) in [(0, 0), (SLEEP_FOR_CALLS, 1_000)] {
+            call_until_sleep(&mut meter, now, &mut busy);
+            assert_eq!(
+                call_until_sleep(&mut meter, now, &mut other),
+                calls_of_other
+            );
+            meter.on_end_of_turn(now);
+        }
+
+        // A message has woken the thread while the busy one sleeps.
+        other.on_wait();
+        assert_eq!(
+            call_until_sleep(&mut meter, SLEEP_FOR_CALLS + 1, &mut other),
+            1_000
+        );
+    }
+
+    #[test]
+    fn attempts_on_a_host_take_no_time() {
+        let mut meter = CallMeter::default();
+        let mut thread = SpinDetector::default();
+
+        for _ in 0..5_000 {
+            assert_eq!(meter.count_on_host(0, &mut thread), None);
+            meter.on_attempt();
+        }
     }
 
     /// Returns the number of polls until the next sleep, and its milliseconds.
