@@ -17,6 +17,10 @@ const MAX_SEGMENT_BYTES: u64 = 4_096;
 const MAX_NAMES_BYTES: u64 = 1 << 20;
 /// The end of symbols such as `__asan_init` and `__tsan_init`.
 const SANITIZER_SYMBOL: &[u8] = b"san_init\0";
+/// The loaders of glibc and musl offer this function to debuggers.
+const LOADER_SYMBOL: &[u8] = b"_dl_debug_state\0";
+/// The newest version of a symbol that the library can need, which is that of `dlsym`.
+const VERSION_OF_GLIBC: &[u8] = b"GLIBC_2.34\0";
 
 /// The device, the inode, the size, and the time of the last change.
 type Version = (u64, u64, u64, [i64; 2]);
@@ -68,14 +72,19 @@ fn read_image(path: &Path) -> Result<Image, &'static str> {
     {
         return Err("loads another C library than glibc, such as musl: link it statically");
     }
-    if read_symbol_names(&elf).is_some_and(|names| contains(&names, SANITIZER_SYMBOL)) {
+
+    let names = read_symbol_names(&elf).unwrap_or_default();
+    if contains(&names, SANITIZER_SYMBOL) {
         return Err(
             "has a sanitizer, which intercepts the same calls as the runner: build it without one",
         );
     }
 
+    let is_loader = loader.is_none() && contains(&names, LOADER_SYMBOL);
     let mut image = Image {
         is_static: loader.is_none(),
+        is_loader,
+        can_preload: is_loader && contains(&names, VERSION_OF_GLIBC),
         is_relocatable: elf.is_relocatable(),
         start: first.address,
         entry: elf.find_entry(),

@@ -23,6 +23,7 @@ mod greeting;
 mod spins;
 
 use std::cell::RefCell;
+use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
@@ -40,6 +41,7 @@ use super::child::{Launch, LaunchKind};
 use super::interpreter::{find_command, read_variable};
 use super::kernel::{DATA, Kernel, KernelLink, SdkOutput, TEMPORARY, find_ip_address};
 use super::servers::{CommandLine, HostSettings, name_in_program_folder};
+use super::wire::image::{HIDDEN_LOADER_PREFIX, LOADER_PREFIX};
 use super::wire::{self, OWN_FOLDER, PROGRAM_FOLDER, Settings, Setup};
 use super::{Inspection, Program, ServerConfig};
 use crate::base::SimDuration;
@@ -138,10 +140,23 @@ pub(super) fn plan_launch_on_host(
     launch.command.envs(SdkOutput::list_variables());
 
     let variables = config.environment.iter().chain(&line.variables);
-    launch
-        .command
-        .envs(variables.filter_map(|entry| read_variable(entry)));
+    for (name, value) in variables.filter_map(|entry| read_variable(entry)) {
+        set_variable(&mut launch.command, name, &value);
+    }
     Ok(launch)
+}
+
+/// The carrier must load the library and the C library of this machine, whatever the program loads.
+fn set_variable(carrier: &mut Command, name: &str, value: &OsStr) {
+    let Some(rest) = name.strip_prefix(LOADER_PREFIX) else {
+        carrier.env(name, value);
+        return;
+    };
+
+    if INHERITED_VARIABLES.contains(&name) {
+        carrier.env_remove(name);
+    }
+    carrier.env(format!("{HIDDEN_LOADER_PREFIX}{rest}"), value);
 }
 
 /// Returns the real path of a command, and the path that the program sees.

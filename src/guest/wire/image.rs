@@ -6,9 +6,18 @@ use super::{Field, declare_structs};
 /// The weight of the hook whose thread is `sysmon` of Go. It exceeds each allowance of steps.
 pub(crate) const MARKS_MONITOR: u32 = 1 << 30;
 
+/// The variables of a loader begin with the first text, and with the second one while they pass the
+/// carrier, whose loader must not follow them. Both keep the order of the variables.
+pub(crate) const LOADER_PREFIX: &str = "LD_";
+pub(crate) const HIDDEN_LOADER_PREFIX: &str = "LD`";
+
 declare_structs! {
     struct Image {
         is_static: bool,
+        /// True for `ld.so` of any C library. It starts like a static executable, and then loads a program.
+        is_loader: bool,
+        /// True for a loader whose C library has all symbols that the preloaded library needs.
+        can_preload: bool,
         is_relocatable: bool,
         /// The lowest address.
         start: u64,

@@ -12,6 +12,7 @@ mod failures;
 mod life_cycle;
 mod limits;
 mod linux;
+mod loaders;
 mod native;
 mod omissions;
 mod power_cuts;

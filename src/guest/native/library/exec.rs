@@ -11,7 +11,7 @@ use crate::link::Link;
 use crate::model::paths::{read_interpreter, split_name};
 use crate::paths::{self, Place, terminate, translate};
 use crate::state::{Legacy, with};
-use crate::wire::image::Image;
+use crate::wire::image::{HIDDEN_LOADER_PREFIX, Image, LOADER_PREFIX};
 use crate::wire::linux::{AT_FDCWD, O_NONBLOCK, SIG_IGN, X_OK};
 use crate::wire::{InspectedExecutable, requests};
 use crate::{futex, host, signal_descriptors, timers};
@@ -60,7 +60,12 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
     }
     let image = inspect_executable(&path)?;
 
-    let variables: Vec<CString> = variables.iter().copied().map(translate_variable).collect();
+    // The library traps the calls of a loader that runs as a program.
+    let variables = variables.iter().map(|variable| match image.is_loader {
+        true => CString::from(*variable),
+        false => translate_variable(variable),
+    });
+    let variables = Vec::from_iter(variables);
     let [arguments, environment] =
         [&arguments, &variables].map(|texts| Vec::from_iter(texts.iter().map(CString::as_c_str)));
 
@@ -132,7 +137,12 @@ pub(crate) fn execute(
     }
     legacy.save();
 
-    let mut environment = given.to_vec();
+    let hidden = (legacy.image.is_loader).then(|| hide_from_carrier(given, &legacy.image));
+    let mut environment = match &hidden {
+        Some(variables) => variables.iter().map(CString::as_c_str).collect(),
+        None => given.to_vec(),
+    };
+
     let preloads = take_list(&mut environment, PRELOAD, LIBRARY_PATH);
     let mut preload = [PRELOAD, LIBRARY_PATH, &preloads].concat();
 
@@ -158,6 +168,27 @@ pub(crate) fn execute(
 
     link.say(format_args!("exec {}", String::from_utf8_lossy(&real_path)));
     kernel::execute(path, arguments, &environment)
+}
+
+/// Returns the variables for `loader`. They can name the libraries of another system.
+fn hide_from_carrier(given: &[&CStr], loader: &Image) -> Vec<CString> {
+    let mut variables = given.to_vec();
+    let others = take_list(&mut variables, PRELOAD, LIBRARY_PATH);
+
+    // The program then has the hooks of a second copy of the library.
+    let own = if loader.can_preload {
+        LIBRARY_PATH
+    } else {
+        b""
+    };
+    let preload = terminate(&[PRELOAD, own, &others].concat());
+    variables.push(&preload);
+
+    let hide = |variable: &CStr| match variable.to_bytes().strip_prefix(LOADER_PREFIX.as_bytes()) {
+        Some(rest) => terminate(&[HIDDEN_LOADER_PREFIX.as_bytes(), rest].concat()),
+        None => variable.into(),
+    };
+    variables.into_iter().map(hide).collect()
 }
 
 /// Removes a variable with a list, and returns its items other than `own`, each after a colon.

@@ -1,5 +1,8 @@
 //! Replaces the few functions of other libraries that matter although they make no system call, and
 //! looks into the C library's buffer of stdout.
+//!
+//! If a program starts through `ld.so`, that loader preloads a second copy of the library. The program
+//! calls the hooks of this copy, which only passes them on to the running one.
 
 use core::ffi::{CStr, c_char, c_int, c_void};
 use core::sync::atomic::{AtomicPtr, Ordering};
@@ -7,8 +10,8 @@ use core::sync::atomic::{AtomicPtr, Ordering};
 use crate::model::scheduler::Checkpoint;
 use crate::model::spin::Poll;
 use crate::state::{self, with};
-use crate::threads;
 use crate::wire::linux::RTLD_NEXT;
+use crate::{kernel, threads};
 
 #[link(name = "c")]
 #[link(name = "dl")]
@@ -31,6 +34,55 @@ pub(crate) fn has_buffered_stdout() -> bool {
     // SAFETY: the stream lives as long as the process, which has one real thread.
     let stream = unsafe { (&raw const _IO_2_1_stdout_).read_volatile() };
     stream.write_pointer > stream.write_base
+}
+
+/// What the hooks do with the state of the process.
+struct Handlers {
+    allocate: fn(),
+    lock: fn(),
+    spin: fn(),
+    draw: fn() -> u32,
+}
+
+static OWN_HANDLERS: Handlers = Handlers {
+    allocate: || {
+        // The loader allocates before the library starts.
+        if state::is_started() {
+            threads::pass_checkpoint(Checkpoint::Function);
+        }
+    },
+    lock: || {
+        if state::is_started() {
+            threads::pass_checkpoint(Checkpoint::Function);
+            threads::count_poll(Poll::Lock);
+        }
+    },
+    spin: || {
+        let _ = threads::yield_now();
+    },
+    draw: || with(|process| process.node.entropy.next() as u32),
+};
+
+static HANDLERS: AtomicPtr<Handlers> = AtomicPtr::new((&raw const OWN_HANDLERS).cast_mut());
+
+pub(crate) fn expose_handlers() -> usize {
+    (&raw const OWN_HANDLERS).expose_provenance()
+}
+
+/// Returns false unless another copy of the library already traps the calls of this process.
+pub(crate) fn join_running_copy() -> bool {
+    let Ok(address @ 1..) = kernel::ask_for_hooks() else {
+        return false;
+    };
+
+    let handlers = core::ptr::with_exposed_provenance_mut(address);
+    HANDLERS.store(handlers, Ordering::Relaxed);
+    true
+}
+
+fn find_handlers() -> &'static Handlers {
+    // SAFETY: both copies come from one file, and stay mapped.
+    unsafe { &*HANDLERS.load(Ordering::Relaxed) }
 }
 
 /// The function that a hook has replaced. It takes one word, and returns a `T`.
@@ -66,10 +118,7 @@ impl Original {
 unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
     static ORIGINAL: Original = Original::new(c"malloc");
 
-    // The loader allocates before the library starts.
-    if state::is_started() {
-        threads::pass_checkpoint(Checkpoint::Function);
-    }
+    (find_handlers().allocate)();
 
     // SAFETY: the original has the signature of this hook, and gets its argument.
     unsafe { ORIGINAL.call(size) }
@@ -78,10 +127,8 @@ unsafe extern "C" fn malloc(size: usize) -> *mut c_void {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn pthread_mutex_lock(mutex: usize) -> c_int {
     static ORIGINAL: Original = Original::new(c"pthread_mutex_lock");
-    if state::is_started() {
-        threads::pass_checkpoint(Checkpoint::Function);
-        threads::count_poll(Poll::Lock);
-    }
+
+    (find_handlers().lock)();
 
     // SAFETY: the original has the signature of this hook, and gets its argument.
     unsafe { ORIGINAL.call(mutex) }
@@ -94,7 +141,7 @@ unsafe extern "C" fn pthread_spin_lock(lock: usize) -> c_int {
 
     // SAFETY: `pthread_spin_trylock` has the signature of this hook, and gets its argument.
     while unsafe { TRY_LOCK.call::<c_int>(lock) } != 0 {
-        let _ = threads::yield_now();
+        (find_handlers().spin)();
     }
     0
 }
@@ -102,5 +149,5 @@ unsafe extern "C" fn pthread_spin_lock(lock: usize) -> c_int {
 /// `std::random_device` of libstdc++ would use the instruction `rdseed`, which cannot be trapped.
 #[unsafe(export_name = "_ZNSt13random_device9_M_getvalEv")]
 extern "C" fn draw_from_random_device() -> u32 {
-    with(|process| process.node.entropy.next() as u32)
+    (find_handlers().draw)()
 }

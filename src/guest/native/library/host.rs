@@ -10,12 +10,12 @@ use crate::paths::terminate;
 use crate::pointer::{Buffer, Pointer};
 use crate::state::with;
 use crate::structures::Word;
-use crate::time;
 use crate::wire::MEMORY_BYTES;
 use crate::wire::linux::{
     GRND_INSECURE, GRND_NONBLOCK, GRND_RANDOM, PR_GET_NAME, PR_SET_CHILD_SUBREAPER, PR_SET_NAME,
     PR_SET_PDEATHSIG, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TSC, SIGRTMAX,
 };
+use crate::{hooks, time};
 
 /// True on a host with a network and a disk. A node of Maelstrom has neither.
 pub(crate) fn is_simulated() -> bool {
@@ -80,6 +80,7 @@ pub(crate) fn prctl(call: &Call, option: i32, argument: Word<'_>) -> Result {
             Ok(0)
         }
         PR_SET_CHILD_SUBREAPER => deny(format_args!("to adopt orphans"), Errno::INVAL),
+        kernel::OPTION_FOR_HOOKS => Ok(hooks::expose_handlers()),
         PR_SET_NAME => name_thread(call),
         PR_GET_NAME => {
             let name = with(|process| process.running_thread().name);

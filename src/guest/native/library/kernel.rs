@@ -24,6 +24,8 @@ use crate::wire::linux::{
 pub(crate) type Result<T = usize> = core::result::Result<T, Errno>;
 
 pub(crate) const PAGE_BYTES: usize = 4_096;
+/// An option of `prctl` that Linux does not have.
+pub(crate) const OPTION_FOR_HOOKS: i32 = i32::from_be_bytes(*b"ATRO");
 
 /// `struct sockaddr_storage`
 const MAX_ADDRESS_BYTES: usize = 128;
@@ -463,6 +465,12 @@ pub(crate) fn get_name() -> [u8; 16] {
     // SAFETY: the kernel writes 16 bytes.
     let _ = unsafe { syscall(nr::prctl, [PR_GET_NAME as usize, address_of_mut(&mut name)]) };
     name
+}
+
+/// Only a copy of this library answers, by the address of its handlers for hooks.
+pub(crate) fn ask_for_hooks() -> Result {
+    // SAFETY: Linux rejects the option.
+    unsafe { syscall(nr::prctl, [OPTION_FOR_HOOKS as usize]) }
 }
 
 pub(crate) fn set_name(name: &CStr) -> Result {

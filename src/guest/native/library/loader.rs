@@ -2,6 +2,9 @@
 //!
 //! No loader would preload the library into such a program. So the process executes the *carrier*, a
 //! dynamic executable that does nothing, and the library continues with the real program instead.
+//!
+//! `ld.so` itself is such an executable. So the library traps its calls, and can run the loader of any
+//! C library. `exec` keeps its variables from the carrier, and `hooks` serves the program that it loads.
 
 use core::arch::asm;
 use core::ffi::CStr;

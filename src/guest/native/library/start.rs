@@ -21,14 +21,14 @@ use crate::stacks::Stack;
 use crate::state::{self, Heritage, Legacy, Node, Process};
 use crate::structures::RobustList;
 use crate::threads::Thread;
-use crate::wire::image::Image;
+use crate::wire::image::{HIDDEN_LOADER_PREFIX, Image, LOADER_PREFIX};
 use crate::wire::linux::{
     AT_BASE, AT_EGID, AT_ENTRY, AT_EUID, AT_EXECFN, AT_FDCWD, AT_GID, AT_HWCAP2, AT_PHDR, AT_PHNUM,
     AT_RANDOM, AT_SYSINFO_EHDR, AT_UID, HWCAP2_FSGSBASE, O_NONBLOCK, O_PATH, O_RDONLY, SIGRTMAX,
 };
 use crate::wire::{self, Setup, requests};
 use crate::{
-    context, descriptors, go, limits, loader, memory, paths, readiness, signal_descriptors,
+    context, descriptors, go, hooks, limits, loader, memory, paths, readiness, signal_descriptors,
     sockets, timers, traps, user, vdso,
 };
 
@@ -52,6 +52,10 @@ struct Startup {
 
 /// The loader of glibc passes `argc`, `argv` and `envp` to each constructor.
 unsafe extern "C" fn construct(_: i32, arguments: usize, environment: usize) {
+    if hooks::join_running_copy() {
+        return;
+    }
+
     let startup = Startup {
         arguments,
         environment,
@@ -108,6 +112,10 @@ impl Startup {
         adopt_first_thread(&mut process)?;
 
         let shift = self.prepare_executable(&process, &image)?;
+        if image.is_loader {
+            self.remove_last_variable()?;
+            self.reveal_variables()?;
+        }
         if !image.hooks.is_empty() {
             process.go = Some(go::install_hooks(&image, shift)?);
         }
@@ -201,11 +209,14 @@ impl Startup {
             ));
         }
 
+        self.reveal_variables()?;
+
         // SAFETY: the kernel has put these texts on the stack.
         let [arguments, environment] =
             [self.arguments, self.environment].map(|list| unsafe { pointer::read_texts(list) });
         let (arguments, mut environment) = (arguments?, environment?);
-        environment.retain(|variable| !variable.to_bytes().starts_with(PRELOAD));
+        let own = [PRELOAD, library.to_bytes()].concat();
+        environment.retain(|variable| variable.to_bytes() != own);
 
         let path = paths::terminate(&setup.executable);
         let legacy = create_first_legacy(setup)?;
@@ -239,6 +250,38 @@ impl Startup {
         Err(Errno::NOENT)
     }
 
+    /// Gives the variables of a loader their names again.
+    fn reveal_variables(&self) -> Result<()> {
+        // SAFETY: both prefixes have one length, so the new one lies within the text.
+        unsafe {
+            for variable in pointer::read_until_null(self.environment) {
+                let text = pointer::read_text(variable)?.to_bytes();
+                if text.starts_with(HIDDEN_LOADER_PREFIX.as_bytes()) {
+                    Buffer::new(variable, LOADER_PREFIX.len()).write(LOADER_PREFIX.as_bytes())?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// That is `LD_PRELOAD` of the carrier. The auxiliary vector moves up, to follow the environment.
+    fn remove_last_variable(&self) -> Result<()> {
+        // SAFETY: the new words take the place of more old ones, which only the carrier has used.
+        unsafe {
+            let mut words = pointer::read_until_null(self.environment);
+            words.pop();
+            words.push(0);
+
+            for entry in self.list_auxiliary_entries() {
+                words.extend(entry.read()?);
+            }
+            words.extend([0; 2]);
+
+            Buffer::new(self.environment, words.len()).write(&words)?;
+        }
+        Ok(())
+    }
+
     fn find_auxiliary_value(&self, wanted: usize) -> Option<usize> {
         let [_, value] = self.find_auxiliary_entry(wanted)?.read().ok()?;
         Some(value)
@@ -251,6 +294,11 @@ impl Startup {
     }
 
     fn find_auxiliary_entry(&self, wanted: usize) -> Option<Pointer<'_, [usize; 2]>> {
+        let mut entries = self.list_auxiliary_entries();
+        entries.find(|entry| entry.read().is_ok_and(|[key, _]| key == wanted))
+    }
+
+    fn list_auxiliary_entries(&self) -> impl Iterator<Item = Pointer<'_, [usize; 2]>> {
         // SAFETY: the auxiliary vector follows the environment, and ends with the key 0.
         unsafe {
             let variables = pointer::read_until_null(self.environment).len();
@@ -258,10 +306,7 @@ impl Startup {
 
             let addresses = (first..).step_by(size_of::<[usize; 2]>());
             let entries = addresses.map(|address| Pointer::<[usize; 2]>::new(address));
-            let find_key = |entry: &Pointer<'_, [usize; 2]>| entry.read().map_or(0, |[key, _]| key);
-
-            let mut entries = entries.take_while(|entry| find_key(entry) != 0);
-            entries.find(|entry| find_key(entry) == wanted)
+            entries.take_while(|entry| entry.read().is_ok_and(|[key, _]| key != 0))
         }
     }
 }
