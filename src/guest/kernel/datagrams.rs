@@ -2,7 +2,7 @@
 //!
 //! Each datagram is one message of the simulated network, which can lose, repeat and reorder it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 use super::netlink;
@@ -11,7 +11,9 @@ use super::segment::{
     Body, FREE_PORTS, Segment, choose_local_host, covers, find_route, find_wildcard, is_loopback,
     is_wildcard,
 };
+use super::socket_index::{Indexed, Key, Keys, SocketIndex};
 use super::socket_table::Row;
+use super::sockets::SocketChanges;
 use crate::guest::wire::events::{READABLE, WRITABLE};
 use crate::guest::wire::linux::{
     POLLERR, POLLHUP, POLLRDHUP, SO_ERROR, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT, TCP_CLOSE,
@@ -28,12 +30,13 @@ const OVERHEAD_BYTES: usize = 768;
 
 pub(super) struct DatagramSockets {
     address: u32,
-    by_id: BTreeMap<SocketId, DatagramSocket>,
+    by_id: SocketIndex<DatagramSocket>,
     last_port: u16,
+    last_binding: u64,
     /// For other hosts.
     pub(super) unsent: Vec<Segment>,
     /// The sockets on which a waiting thread would have woken.
-    pub(super) woken: Vec<SocketId>,
+    woken: Vec<SocketId>,
 }
 
 struct DatagramSocket {
@@ -58,7 +61,8 @@ impl DatagramSockets {
     pub(super) fn new(address: u32) -> Self {
         DatagramSockets {
             address,
-            by_id: BTreeMap::new(),
+            by_id: SocketIndex::new(),
+            last_binding: 0,
             last_port: *FREE_PORTS.end(),
             unsent: Vec::new(),
             woken: Vec::new(),
@@ -84,14 +88,23 @@ impl DatagramSockets {
     }
 
     pub(super) fn contains(&self, id: SocketId) -> bool {
-        self.by_id.contains_key(&id)
+        self.by_id.get(id).is_some()
     }
 
     pub(super) fn find(&self, inode: u64) -> Option<SocketId> {
-        let mut sockets = self.by_id.iter();
-        sockets
-            .find(|(_, one)| one.inode == inode)
-            .map(|(id, _)| *id)
+        self.by_id.find(Key::Inode(inode))
+    }
+
+    pub(super) fn take_changes(&mut self) -> SocketChanges {
+        SocketChanges {
+            changed: std::mem::take(&mut self.by_id.unreported),
+            woken: std::mem::take(&mut self.woken),
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn count_visits(&self) -> u64 {
+        self.by_id.visits.get()
     }
 
     pub(super) fn list_rows(&self, is_ipv6: bool) -> Vec<Row> {
@@ -106,7 +119,8 @@ impl DatagramSockets {
             inode: socket.inode,
         };
         self.by_id
-            .values()
+            .list_all()
+            .map(|(_, socket)| socket)
             .filter(is_listed)
             .map(describe)
             .collect()
@@ -114,11 +128,11 @@ impl DatagramSockets {
 
     /// Returns false for a socket of TCP.
     pub(super) fn close(&mut self, id: SocketId) -> bool {
-        self.by_id.remove(&id).is_some()
+        self.by_id.remove(id).is_some()
     }
 
     pub(super) fn describe(&self, id: SocketId) -> Option<SocketState> {
-        let socket = self.by_id.get(&id)?;
+        let socket = self.by_id.get(id)?;
         let conditions = [
             (WRITABLE, true),
             (READABLE, !socket.queue.is_empty()),
@@ -240,17 +254,22 @@ impl DatagramSockets {
     /// port, and with only `SO_REUSEADDR` the one that was bound last gets all.
     fn find_receiver(&self, segment: &Segment) -> Option<SocketId> {
         let list = |peer| {
-            let sockets = self.by_id.iter().filter(|(_, one)| {
-                one.protocol == Protocol::Udp && covers(one.bound, segment.to) && one.peer == peer
-            });
-            Vec::from_iter(sockets.map(|(id, _)| *id))
+            let sockets = self
+                .by_id
+                .select(Key::Port(segment.to.port))
+                .filter(|(_, one)| {
+                    one.protocol == Protocol::Udp
+                        && covers(one.bound, segment.to)
+                        && one.peer == peer
+                });
+            Vec::from_iter(sockets.map(|(id, _)| id))
         };
 
         let sockets = [Some(segment.from), None].map(list);
         let sockets = sockets.iter().find(|sockets| !sockets.is_empty())?;
-        let last = *sockets.iter().max_by_key(|id| self.by_id[id].binding)?;
+        let last = *sockets.iter().max_by_key(|id| self.by_id[**id].binding)?;
 
-        match self.by_id[&last].options.is_on(SO_REUSEPORT) {
+        match self.by_id[last].options.is_on(SO_REUSEPORT) {
             true => Some(sockets[usize::from(segment.from.port) % sockets.len()]),
             false => Some(last),
         }
@@ -313,7 +332,7 @@ impl DatagramSockets {
     }
 
     fn bind_if_needed(&mut self, id: SocketId) -> Result<(), Errno> {
-        let socket = &self.by_id[&id];
+        let socket = &self.by_id[id];
 
         match socket.bound.port {
             0 => self.bind(id, find_wildcard(&socket.options)),
@@ -322,16 +341,15 @@ impl DatagramSockets {
     }
 
     fn bind(&mut self, id: SocketId, mut address: SocketAddress) -> Result<(), Errno> {
-        let socket = &self.by_id[&id];
+        let socket = &self.by_id[id];
         address.host = choose_local_host(self.address, address.host, &socket.options)?;
         if socket.bound.port != 0 {
             return Err(Errno::INVAL);
         }
 
-        let list_others = || {
-            self.by_id
-                .values()
-                .filter(|one| one.protocol == socket.protocol)
+        let list_others = |port| {
+            let sockets = self.by_id.select(Key::Port(port)).map(|(_, one)| one);
+            sockets.filter(|one| one.protocol == socket.protocol)
         };
         let collides = |other: &DatagramSocket| {
             let both_have = |name| socket.options.is_on(name) && other.options.is_on(name);
@@ -341,18 +359,18 @@ impl DatagramSockets {
 
         if address.port == 0 {
             let mut ports = (self.last_port + 1..=*FREE_PORTS.end()).chain(FREE_PORTS);
-            let free = ports.find(|port| list_others().all(|other| other.bound.port != *port));
+            let free = ports.find(|port| list_others(*port).next().is_none());
 
             address.port = free.ok_or(Errno::ADDRINUSE)?;
             self.last_port = address.port;
-        } else if list_others().any(collides) {
+        } else if list_others(address.port).any(collides) {
             return Err(Errno::ADDRINUSE);
         }
 
-        let latest = list_others().map(|other| other.binding).max();
-        let socket = self.get(id);
+        self.last_binding += 1;
+        let socket = self.by_id.get_mut(id).expect("the socket exists");
         socket.bound = address;
-        socket.binding = latest.unwrap_or(0) + 1;
+        socket.binding = self.last_binding;
         Ok(())
     }
 
@@ -362,7 +380,14 @@ impl DatagramSockets {
     }
 
     fn get(&mut self, id: SocketId) -> &mut DatagramSocket {
-        self.by_id.get_mut(&id).expect("the socket exists")
+        self.by_id.get_mut(id).expect("the socket exists")
+    }
+}
+
+impl Indexed for DatagramSocket {
+    fn list_keys(&self) -> Keys {
+        let port = (self.bound.port != 0).then_some(Key::Port(self.bound.port));
+        [Some(Key::Inode(self.inode)), port, None, None]
     }
 }
 

@@ -7,7 +7,8 @@
 //!   `disk` connects them with the `syncs`. `restore` applies a crash to the real files, `damage`
 //!   changes synced files, and `image` copies a whole disk.
 //! * `sockets` has the calls of TCP, `connection` the protocol, and `segment` its messages. `datagrams`
-//!   has UDP, and the sockets of `netlink`. `socket_table` lists them for `/proc`.
+//!   has UDP, and the sockets of `netlink`. `socket_index` finds them, `socket_table` lists
+//!   them for `/proc`, and `holders` knows their processes.
 //! * `sdk_output` collects the assertions of programs.
 //! * `processes` lets the programs of a host signal each other, and `shared_memory` has their segments.
 //!
@@ -31,6 +32,7 @@ mod disk;
 mod edits;
 mod file_system;
 mod folder;
+mod holders;
 mod image;
 mod mappings;
 mod netlink;
@@ -38,11 +40,14 @@ mod options;
 mod processes;
 mod real_files;
 mod restore;
+#[cfg(test)]
+mod scale_tests;
 mod sdk_output;
 mod segment;
 mod services;
 mod shared_memory;
 mod socket;
+mod socket_index;
 mod socket_table;
 mod sockets;
 mod survival;
@@ -63,6 +68,7 @@ pub(crate) use disk::DiskEvent;
 pub(crate) use file_system::{DiskRules, FileSystemKind};
 use folder::OwnFolder;
 pub(super) use folder::{DATA, TEMPORARY};
+use holders::Holders;
 pub(crate) use image::DiskImage;
 use processes::Processes;
 pub(super) use real_files::copy_with_holes;
@@ -95,8 +101,7 @@ pub(super) struct Kernel {
     pub(super) folder: OwnFolder,
     /// `None` for a node of Maelstrom.
     pub(super) devices: Option<Devices>,
-    /// The sockets of each process, in the state that it knows.
-    holders: BTreeMap<Caller, BTreeMap<SocketId, SocketState>>,
+    holders: Holders,
     passed: Vec<PassedSocket>,
     processes: Processes,
     /// The programs that need a turn to learn of a change.
@@ -192,7 +197,7 @@ impl Kernel {
             shared_memory: SharedMemory::new(folder.path()),
             folder,
             devices: None,
-            holders: BTreeMap::new(),
+            holders: Holders::default(),
             passed: Vec::new(),
             processes: Processes::default(),
             uninformed: BTreeSet::new(),
@@ -211,7 +216,7 @@ impl Kernel {
     }
 
     pub(super) fn has_news(&mut self, program: ProgramIndex) -> bool {
-        self.collect_woken_sockets();
+        self.collect_changes_of_sockets();
 
         let mut woken = self.with_woken_sockets.iter();
         self.uninformed.contains(&program) || woken.any(|(own, _)| *own == program)
@@ -243,9 +248,9 @@ impl Kernel {
             return false;
         };
 
-        let own = self.holders.iter().filter(|((own, _), _)| *own == program);
-        let mut sockets = own.flat_map(|(_, sockets)| sockets.keys());
-        sockets.any(|socket| devices.sockets.is_listening(*socket))
+        let listeners = devices.sockets.list_listeners().into_iter();
+        let mut holders = listeners.flat_map(|socket| self.holders.list_holders(socket));
+        holders.any(|(own, _)| own == program)
     }
 
     /// Returns the programs that another host has reached since the last call.
@@ -275,8 +280,7 @@ impl Kernel {
 
         self.forget_passed_sockets(|passed| passed.sender == program);
 
-        let processes = self.holders.keys().filter(|(own, _)| *own == program);
-        for process in Vec::from_iter(processes.copied()) {
+        for process in self.holders.list_processes(program) {
             self.keep_sockets(process, &[]);
         }
         self.with_woken_sockets.retain(|(own, _)| *own != program);
@@ -305,16 +309,18 @@ impl Kernel {
         }
     }
 
-    fn collect_woken_sockets(&mut self) {
+    fn collect_changes_of_sockets(&mut self) {
         let Some(devices) = &mut self.devices else {
             return;
         };
 
-        for socket in devices.sockets.take_woken() {
-            let holders = self.holders.iter();
-            let holders = holders.filter(|(_, sockets)| sockets.contains_key(&socket));
+        let changes = devices.sockets.take_changes();
+        for socket in changes.changed {
+            self.holders.mark_changed(socket);
+        }
+        for socket in changes.woken {
             self.with_woken_sockets
-                .extend(holders.map(|(process, _)| *process));
+                .extend(self.holders.list_holders(socket));
         }
     }
 
@@ -324,10 +330,8 @@ impl Kernel {
         };
 
         for socket in devices.sockets.serving.drain(..) {
-            let holders = self.holders.iter();
-            let holders = holders.filter(|(_, sockets)| sockets.contains_key(&socket));
-            self.serving
-                .extend(holders.map(|((program, _), _)| *program));
+            let holders = self.holders.list_holders(socket);
+            self.serving.extend(holders.map(|(program, _)| program));
         }
     }
 
@@ -345,9 +349,8 @@ impl Kernel {
             socket,
             request: wire::SocketRequest::Receive { .. },
         } = request
-            && let Some(sockets) = self.holders.get_mut(&(program, process))
         {
-            sockets.insert(socket, SocketState::default());
+            self.holders.hold((program, process), socket);
         }
 
         let result = self.execute((program, process), request);
@@ -363,7 +366,7 @@ impl Kernel {
                 let reply = sockets.execute(socket, request, self.steady)?;
 
                 if let Some(accepted) = sockets.accepted.take() {
-                    self.hold_socket(caller, accepted);
+                    self.holders.hold(caller, accepted);
                 }
                 Ok(reply)
             }
@@ -397,7 +400,7 @@ impl Kernel {
                 let devices = self.devices.as_mut().ok_or(Errno::AFNOSUPPORT)?;
                 let socket = devices.sockets.open(inode, protocol, is_ipv6);
 
-                self.hold_socket(caller, socket);
+                self.holders.hold(caller, socket);
                 reply.with(socket)
             }
             HostRequest::FindSocket {
@@ -413,7 +416,7 @@ impl Kernel {
                     self.passed.remove(place);
                 }
 
-                self.hold_socket(caller, socket);
+                self.holders.hold(caller, socket);
                 reply.with(socket)
             }
             HostRequest::PassSocket {
@@ -426,6 +429,11 @@ impl Kernel {
                     inode,
                     sender: program,
                 });
+                self.holders.mark_changed(socket);
+                reply.done()
+            }
+            HostRequest::CloseSocket { socket, reply } => {
+                self.release_socket(caller, socket);
                 reply.done()
             }
             HostRequest::KeepSockets { sockets, reply } => {
@@ -546,8 +554,7 @@ impl Kernel {
         self.shared_memory.inherit(parent, child);
 
         if let Some(devices) = &mut self.devices {
-            let sockets = self.holders.get(&parent).cloned().unwrap_or_default();
-            self.holders.insert(child, sockets);
+            self.holders.inherit(parent, child);
             devices.disk.mappings.inherit(parent, child);
         }
     }
@@ -564,40 +571,29 @@ impl Kernel {
         let ports = devices.sockets.list_listening_ports();
 
         self.keep_sockets(process, &[]);
-        self.holders.remove(&process);
         if let Some(devices) = &mut self.devices {
             devices.sockets.note_end_of_process(&ports);
         }
     }
 
-    /// No real state equals the default, so the next news have that of the socket.
-    fn hold_socket(&mut self, process: Caller, socket: SocketId) {
-        let held = self.holders.entry(process).or_default();
-        held.insert(socket, SocketState::default());
-    }
-
     fn add_news(&mut self, program: ProgramIndex, process: Slot, mut news: News) -> News {
-        self.collect_woken_sockets();
+        self.collect_changes_of_sockets();
         let Some(devices) = &self.devices else {
             return news;
         };
 
         let caller = (program, process);
-        let mut own = self.holders.remove(&caller).unwrap_or_default();
-
-        for (socket, known) in &mut own {
+        for socket in self.holders.take_changed(caller) {
             let state = SocketState {
-                is_shared: self.is_used(*socket),
-                ..devices.sockets.describe(*socket)
+                is_shared: self.count_users(socket) > 1,
+                ..devices.sockets.describe(socket)
             };
 
-            if state != *known {
-                *known = state;
+            if self.holders.inform(caller, state) {
                 news.states.push(state);
-                news.previews.extend(devices.sockets.preview(*socket));
+                news.previews.extend(devices.sockets.preview(socket));
             }
         }
-        self.holders.insert(caller, own);
 
         self.with_woken_sockets.retain(|&(own, slot)| {
             if own == program && slot != process {
@@ -615,34 +611,40 @@ impl Kernel {
     }
 
     fn keep_sockets(&mut self, process: Caller, kept: &[SocketId]) {
+        let mut released = self.holders.list_sockets(process);
+        for socket in kept {
+            released.remove(socket);
+        }
+
+        for socket in released {
+            self.release_socket(process, socket);
+        }
+    }
+
+    fn release_socket(&mut self, process: Caller, socket: SocketId) {
         // A server can accept, answer and close within one turn.
         self.collect_serving_programs();
 
-        let Some(held) = self.holders.get_mut(&process) else {
-            return;
-        };
-
-        let released = held.keys().filter(|socket| !kept.contains(socket));
-        let released: Vec<SocketId> = released.copied().collect();
-        held.retain(|socket, _| !released.contains(socket));
-
-        for socket in released {
+        if self.holders.release(process, socket) {
             self.close_if_unused(socket);
         }
     }
 
-    /// A socket closes when no process holds it any longer, and no message carries it.
+    /// Call this function after the socket has lost a user.
     fn close_if_unused(&mut self, socket: SocketId) {
-        if !self.is_used(socket)
+        self.holders.mark_changed(socket);
+
+        if self.count_users(socket) == 0
             && let Some(devices) = &mut self.devices
         {
             devices.sockets.close(socket, self.steady);
         }
     }
 
-    fn is_used(&self, socket: SocketId) -> bool {
-        self.holders.values().any(|held| held.contains_key(&socket))
-            || self.passed.iter().any(|passed| passed.id == socket)
+    /// Counts the processes that hold the socket, and the messages that carry it.
+    fn count_users(&self, socket: SocketId) -> usize {
+        let messages = self.passed.iter().filter(|passed| passed.id == socket);
+        self.holders.list_holders(socket).count() + messages.count()
     }
 }
 

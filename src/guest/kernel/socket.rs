@@ -29,7 +29,7 @@ pub(super) struct Socket {
     ends_input: bool,
     ends_output: bool,
     pub(super) edges: [u64; 2],
-    /// The edges that `Sockets::take_woken` has reported.
+    /// The edges that `Sockets::take_changes` has reported.
     pub(super) reported_edges: [u64; 2],
 }
 

@@ -13,6 +13,7 @@ use super::segment::{
 };
 use super::services::{DeadPort, Services};
 use super::socket::{Owner, Role, Socket};
+use super::socket_index::{Indexed, Key, Keys, SocketIndex};
 use super::socket_table::Row;
 use super::tcp_information::encode_tcp_information;
 use crate::base::{SimDuration, SimTime};
@@ -34,7 +35,7 @@ const LOOPBACK_LATENCY: SimDuration = SimDuration::from_us(25);
 pub(in crate::guest) struct Sockets {
     address: u32,
     max_segment_bytes: usize,
-    by_id: BTreeMap<SocketId, Socket>,
+    by_id: SocketIndex<Socket>,
     /// Numbers the sockets and the connections. It outlasts a crash, as random first sequence
     /// numbers would.
     last_id: u64,
@@ -43,8 +44,6 @@ pub(in crate::guest) struct Sockets {
     waiting_ports: BTreeMap<(u16, [bool; 2]), SimTime>,
     datagrams: DatagramSockets,
     services: Services,
-    /// False if no socket of TCP has changed since the last `take_woken`.
-    may_have_woken: bool,
 
     unsent: Vec<Segment>,
     loopback: VecDeque<(SimTime, Segment)>,
@@ -55,6 +54,14 @@ pub(in crate::guest) struct Sockets {
     pub(super) serving: Vec<SocketId>,
     /// The socket that the last request has accepted, until its process holds it.
     pub(super) accepted: Option<SocketId>,
+}
+
+/// What has happened since the last `take_changes`.
+pub(super) struct SocketChanges {
+    /// The sockets whose state can be another one.
+    pub(super) changed: BTreeSet<SocketId>,
+    /// The sockets on which a waiting thread would have woken.
+    pub(super) woken: Vec<SocketId>,
 }
 
 pub(crate) enum SocketEvent {
@@ -71,13 +78,12 @@ impl Sockets {
         Sockets {
             address: address.to_bits(),
             max_segment_bytes,
-            by_id: BTreeMap::new(),
+            by_id: SocketIndex::new(),
             last_id: 0,
             last_port: *FREE_PORTS.end(),
             waiting_ports: BTreeMap::new(),
             datagrams: DatagramSockets::new(address.to_bits()),
             services: Services::default(),
-            may_have_woken: false,
             unsent: Vec::new(),
             loopback: VecDeque::new(),
             simulated_time: SimTime::ZERO,
@@ -102,9 +108,7 @@ impl Sockets {
     }
 
     pub(super) fn find(&self, inode: u64) -> Result<SocketId, Errno> {
-        let mut sockets = self.by_id.iter();
-        let found = sockets.find(|(_, socket)| socket.owner == Owner::Program(inode));
-        let found = found.map(|(id, _)| *id);
+        let found = self.by_id.find(Key::Inode(inode));
         found
             .or_else(|| self.datagrams.find(inode))
             .ok_or(Errno::NOTSOCK)
@@ -116,7 +120,7 @@ impl Sockets {
             return self.datagrams.list_rows(is_ipv6);
         }
 
-        let describe = |socket: &Socket| {
+        let describe = |(_, socket): (SocketId, &Socket)| {
             let (Owner::Program(inode), true) = (socket.owner, socket.options.is_ipv6() == is_ipv6)
             else {
                 return None;
@@ -136,17 +140,18 @@ impl Sockets {
                 inode,
             })
         };
-        self.by_id.values().filter_map(describe).collect()
+        self.by_id.list_all().filter_map(describe).collect()
     }
 
-    pub(super) fn is_listening(&self, id: SocketId) -> bool {
-        self.by_id.get(&id).is_some_and(Socket::is_listening)
+    pub(super) fn list_listeners(&self) -> Vec<SocketId> {
+        self.by_id
+            .list_ids(Key::Listens(0)..=Key::Listens(u16::MAX))
     }
 
     pub(super) fn list_listening_ports(&self) -> BTreeSet<u16> {
-        let listeners = self.by_id.values().filter(|socket| socket.is_listening());
+        let listeners = self.list_listeners().into_iter();
         listeners
-            .filter_map(|socket| Some(socket.bound?.port))
+            .filter_map(|id| Some(self.by_id[id].bound?.port))
             .collect()
     }
 
@@ -164,7 +169,7 @@ impl Sockets {
     }
 
     pub(super) fn describe(&self, id: SocketId) -> SocketState {
-        let Some(socket) = self.by_id.get(&id) else {
+        let Some(socket) = self.by_id.get(id) else {
             return self
                 .datagrams
                 .describe(id)
@@ -186,26 +191,31 @@ impl Sockets {
 
     /// Returns the unread bytes if they are few, and nothing else has happened to the socket.
     pub(super) fn preview(&self, id: SocketId) -> Option<(SocketId, Vec<u8>)> {
-        let socket = self.by_id.get(&id)?;
+        let socket = self.by_id.get(id)?;
         let bytes = &socket.connection()?.input.bytes;
 
         let is_plain = socket.list_events() == READABLE | WRITABLE;
         (is_plain && bytes.len() <= wire::MAX_NOTICED_BYTES).then(|| (id, bytes.clone().into()))
     }
 
-    /// Returns the sockets on which a waiting thread would have woken since the last call.
-    pub(super) fn take_woken(&mut self) -> Vec<SocketId> {
-        let mut woken = std::mem::take(&mut self.datagrams.woken);
-        if !std::mem::take(&mut self.may_have_woken) {
-            return woken;
+    pub(super) fn take_changes(&mut self) -> SocketChanges {
+        let mut changes = self.datagrams.take_changes();
+
+        for id in std::mem::take(&mut self.by_id.unreported) {
+            let Socket {
+                edges,
+                reported_edges,
+                ..
+            } = self.by_id[id];
+            if reported_edges != edges {
+                self.get(id).reported_edges = edges;
+                changes.woken.push(id);
+            }
+            changes.changed.insert(id);
         }
 
-        for (id, socket) in &mut self.by_id {
-            if std::mem::replace(&mut socket.reported_edges, socket.edges) != socket.edges {
-                woken.push(*id);
-            }
-        }
-        woken
+        self.by_id.unreported.clear();
+        changes
     }
 
     pub(super) fn execute(
@@ -218,8 +228,7 @@ impl Sockets {
             return self.datagrams.execute(id, request);
         }
 
-        let socket = self.by_id.get_mut(&id).ok_or(Errno::BADF)?;
-        self.may_have_woken = true;
+        let socket = self.by_id.get_mut(id).ok_or(Errno::BADF)?;
 
         Ok(match request {
             SocketRequest::Bind { address, reply } => {
@@ -305,12 +314,12 @@ impl Sockets {
             return;
         }
 
-        let socket = self.by_id.get_mut(&id).expect("a process holds the socket");
+        let socket = self.by_id.get_mut(id).expect("a process holds the socket");
         socket.close(self.max_segment_bytes, now, &mut self.unsent);
 
         // The port is free at once.
         if socket.phase() == Phase::Closed {
-            self.by_id.remove(&id);
+            self.by_id.remove(id);
             self.abort_unaccepted(id);
         }
     }
@@ -320,7 +329,9 @@ impl Sockets {
     pub(in crate::guest) fn stop(&mut self, now: SimTime) -> Vec<Segment> {
         let mut segments = std::mem::take(&mut self.unsent);
 
-        for socket in self.by_id.values_mut() {
+        let sockets = Vec::from_iter(self.by_id.list_all().map(|(id, _)| id));
+        for id in sockets {
+            let mut socket = self.by_id.remove(id).expect("the socket exists");
             assert!(
                 !matches!(socket.owner, Owner::Program(_)),
                 "the end of its program has closed each socket"
@@ -330,12 +341,11 @@ impl Sockets {
                 && one.phase == Phase::Open
             {
                 segments.push(one.emit_rest(&socket.options));
-                self.waiting_ports.extend(find_wait(socket, now));
+                self.waiting_ports.extend(find_wait(&socket, now));
             }
         }
 
         self.services.stop_host();
-        self.by_id.clear();
         self.loopback.clear();
         segments
     }
@@ -352,11 +362,11 @@ impl Sockets {
             one.remote.host == peer.to_bits() && one.phase != Phase::Closed && one.awaits_peer()
         };
 
-        for socket in self.by_id.values_mut() {
-            if socket.last_handshake <= until && socket.connection().is_some_and(is_refused) {
-                socket.reset();
-                self.may_have_woken = true;
-            }
+        let refused = self.by_id.list_all().filter(|(_, socket)| {
+            socket.last_handshake <= until && socket.connection().is_some_and(is_refused)
+        });
+        for id in Vec::from_iter(refused.map(|(id, _)| id)) {
+            self.get(id).reset();
         }
     }
 
@@ -370,22 +380,15 @@ impl Sockets {
             && sender.is_some_and(|host| host.as_client().is_some())
         {
             let port = segment.to.port;
-            let is_listening = self.list_listening_ports().contains(&port);
+            let is_listening = self.by_id.find(Key::Listens(port)).is_some();
             self.services
                 .add_attempt(port, is_listening, self.simulated_time);
         }
 
-        let is_receiver =
-            |socket: &Socket| socket.connection().is_some_and(|one| one.is_for(&segment));
-        let Some((&id, socket)) = self
-            .by_id
-            .iter_mut()
-            .find(|(_, socket)| is_receiver(socket))
-        else {
+        let Some(id) = self.find_receiver(&segment) else {
             return self.receive_without_connection(segment, now);
         };
-
-        self.may_have_woken = true;
+        let socket = self.by_id.get_mut(id).expect("the socket exists");
 
         let was_accepting = socket.phase() == Phase::Accepting;
         if socket.phase() != Phase::Open {
@@ -396,12 +399,17 @@ impl Sockets {
         if was_accepting
             && socket.phase() == Phase::Open
             && let Owner::Listener(listener) = socket.owner
-            && let Some(listener) = self.by_id.get_mut(&listener)
+            && let Some(listener) = self.by_id.get_mut(listener)
             && let Role::Listener { queue, .. } = &mut listener.role
         {
             queue.push_back(id);
             listener.edges[0] += 1;
         }
+    }
+
+    #[cfg(test)]
+    pub(super) fn count_visits(&self) -> u64 {
+        self.by_id.visits.get() + self.datagrams.count_visits()
     }
 
     pub(in crate::guest) fn deliver_loopback(&mut self, now: SimTime) {
@@ -416,8 +424,14 @@ impl Sockets {
         let mut segments = std::mem::take(&mut self.unsent);
 
         segments.append(&mut self.datagrams.unsent);
-        self.emit_from_connections(now, &mut segments);
-        self.remove_obsolete(now);
+
+        for id in self.list_due_sockets(now) {
+            self.emit_from_connection(id, now, &mut segments);
+            if self.is_obsolete(id, now) {
+                self.by_id.remove(id);
+            }
+        }
+        self.by_id.unemitted.clear();
 
         let address = self.address;
         let is_local = |one: &mut Segment| one.to.host == address || is_loopback(one.to.host);
@@ -428,56 +442,58 @@ impl Sockets {
     }
 
     pub(in crate::guest) fn find_deadline(&self) -> Option<SimTime> {
-        let sockets = self.by_id.values();
-        let timers =
-            sockets.filter_map(|socket| socket.connection()?.find_deadline(&socket.options));
-        timers.chain(self.loopback.front().map(|(at, _)| *at)).min()
+        let timers = Key::Deadline(SimTime::ZERO)..=Key::Deadline(SimTime::MAX);
+        let timer = match self.by_id.find_first(timers) {
+            Some((Key::Deadline(at), _)) => Some(at),
+            _ => None,
+        };
+
+        let arrival = self.loopback.front().map(|(at, _)| *at);
+        timer.into_iter().chain(arrival).min()
     }
 
-    fn emit_from_connections(&mut self, now: SimTime, segments: &mut Vec<Segment>) {
-        for socket in self.by_id.values_mut() {
-            let Role::Stream(one) = &mut socket.role else {
-                continue;
-            };
+    /// Any other socket has nothing to send, and stays.
+    fn list_due_sockets(&self, now: SimTime) -> BTreeSet<SocketId> {
+        let mut due = self.by_id.unemitted.clone();
 
-            if let Err(error) = one.emit(&socket.options, self.max_segment_bytes, now, segments) {
-                let (port, peer) = (one.local.port, name_address(one.remote));
-                self.events.push(SocketEvent::Note(format!(
-                    "the connection from the port {port} to {peer} times out"
-                )));
-                socket.end(Some(error));
-                self.may_have_woken = true;
-            } else if one.input.has_ended && one.output.has_ended && !one.awaits_peer() {
-                self.waiting_ports.extend(find_wait(socket, now));
-                socket.end(None);
-                self.may_have_woken = true;
-            }
+        for key in [Key::Deadline, Key::Lingers] {
+            due.extend(self.by_id.list_ids(key(SimTime::ZERO)..=key(now)));
+        }
+        due
+    }
+
+    fn emit_from_connection(&mut self, id: SocketId, now: SimTime, segments: &mut Vec<Segment>) {
+        let socket = self.by_id.get_mut(id).expect("the socket exists");
+        let Role::Stream(one) = &mut socket.role else {
+            return;
+        };
+
+        if let Err(error) = one.emit(&socket.options, self.max_segment_bytes, now, segments) {
+            let (port, peer) = (one.local.port, name_address(one.remote));
+            self.events.push(SocketEvent::Note(format!(
+                "the connection from the port {port} to {peer} times out"
+            )));
+            socket.end(Some(error));
+        } else if one.input.has_ended && one.output.has_ended && !one.awaits_peer() {
+            self.waiting_ports.extend(find_wait(socket, now));
+            socket.end(None);
         }
     }
 
-    fn remove_obsolete(&mut self, now: SimTime) {
-        let sockets = self.by_id.iter();
-        let obsolete = sockets.filter(|(id, socket)| self.is_obsolete(**id, socket, now));
-
-        for id in Vec::from_iter(obsolete.map(|(id, _)| *id)) {
-            self.by_id.remove(&id);
-        }
-    }
-
-    fn is_obsolete(&self, id: SocketId, socket: &Socket, now: SimTime) -> bool {
+    fn is_obsolete(&self, id: SocketId, now: SimTime) -> bool {
+        let socket = &self.by_id[id];
         let is_closed = socket.phase() == Phase::Closed;
 
         match socket.owner {
             Owner::Program(_) => false,
             // `accept` also returns a connection that was reset in the queue.
             Owner::Listener(listener) => {
-                let role = self.by_id.get(&listener).map(|listener| &listener.role);
+                let role = self.by_id.get(listener).map(|listener| &listener.role);
                 is_closed
                     && !matches!(role, Some(Role::Listener { queue, .. }) if queue.contains(&id))
             }
-            Owner::Kernel(since) => {
-                let is_done = socket.connection().is_some_and(|one| !one.awaits_peer());
-                is_closed || is_done && now.since(since) >= LINGER_TIME
+            Owner::Kernel(_) => {
+                is_closed || find_end_of_linger(socket).is_some_and(|end| end <= now)
             }
             Owner::None => true,
         }
@@ -489,8 +505,8 @@ impl Sockets {
         mut address: SocketAddress,
         now: SimTime,
     ) -> Result<(), Errno> {
-        address.host = choose_local_host(self.address, address.host, &self.by_id[&id].options)?;
-        if self.by_id[&id].find_local_address().is_some() {
+        address.host = choose_local_host(self.address, address.host, &self.by_id[id].options)?;
+        if self.by_id[id].find_local_address().is_some() {
             return Err(Errno::INVAL);
         }
 
@@ -504,16 +520,21 @@ impl Sockets {
     }
 
     fn check_port(&self, id: SocketId, address: SocketAddress, now: SimTime) -> Result<(), Errno> {
-        let options = &self.by_id[&id].options;
+        let options = &self.by_id[id].options;
         let overlaps = |other| covers(other, address) || covers(address, other);
         let can_share = |other: &Socket| {
             let both_have = |name| options.is_on(name) && other.options.is_on(name);
             both_have(SO_REUSEPORT) || both_have(SO_REUSEADDR) && !other.is_listening()
         };
 
-        let is_used = self.by_id.iter().any(|(other_id, other)| {
-            *other_id != id && other.find_local_address().is_some_and(overlaps) && !can_share(other)
-        });
+        let is_used = self
+            .by_id
+            .select(Key::Port(address.port))
+            .any(|(other_id, other)| {
+                other_id != id
+                    && other.find_local_address().is_some_and(overlaps)
+                    && !can_share(other)
+            });
         let own_reuse = read_reuse(options);
         let mut waits = self.waiting_ports.range(list_keys_of_port(address.port));
         let is_waiting = waits.any(|((_, reuse), end)| {
@@ -527,10 +548,7 @@ impl Sockets {
     }
 
     fn take_free_port(&mut self) -> Result<u16, Errno> {
-        let is_free = |port: &u16| {
-            let mut addresses = self.by_id.values().filter_map(Socket::find_local_address);
-            addresses.all(|address| address.port != *port)
-        };
+        let is_free = |port: &u16| self.by_id.find(Key::Port(*port)).is_none();
 
         let later = self.last_port + 1..=*FREE_PORTS.end();
         self.last_port = later
@@ -557,9 +575,9 @@ impl Sockets {
             Role::Stream(_) => return Err(Errno::INVAL),
         }
 
-        match self.by_id[&id].bound {
+        match self.by_id[id].bound {
             Some(address) => self.check_port(id, address, now)?,
-            None => self.bind(id, find_wildcard(&self.by_id[&id].options), now)?,
+            None => self.bind(id, find_wildcard(&self.by_id[id].options), now)?,
         }
 
         let socket = self.get(id);
@@ -601,7 +619,7 @@ impl Sockets {
 
     /// The first call starts the handshake, and a later one reports its result.
     fn connect(&mut self, id: SocketId, remote: SocketAddress, now: SimTime) -> Result<(), Errno> {
-        let socket = self.by_id.get_mut(&id).expect("the socket exists");
+        let socket = self.by_id.get_mut(id).expect("the socket exists");
 
         match (&socket.role, socket.phase()) {
             (Role::Idle, _) => {}
@@ -626,14 +644,7 @@ impl Sockets {
         };
         let local = SocketAddress { host, port };
 
-        let is_same = |one: &Connection| {
-            [one.local, one.remote] == [local, remote] && one.phase != Phase::Closed
-        };
-        if self
-            .by_id
-            .values()
-            .any(|other| other.connection().is_some_and(is_same))
-        {
+        if self.by_id.find(Key::Ends([local, remote])).is_some() {
             return Err(Errno::ADDRNOTAVAIL);
         }
 
@@ -646,13 +657,20 @@ impl Sockets {
         Err(Errno::INPROGRESS)
     }
 
-    fn receive_without_connection(&mut self, segment: Segment, now: SimTime) {
-        let listens = |socket: &Socket| {
-            socket.is_listening() && covers(socket.bound.unwrap_or_default(), segment.to)
-        };
-        let listeners: Vec<_> = self.by_id.iter().filter(|(_, one)| listens(one)).collect();
+    fn find_receiver(&self, segment: &Segment) -> Option<SocketId> {
+        let mut sockets = self.by_id.select(Key::Ends([segment.to, segment.from]));
+        let (id, _) = sockets
+            .find(|(_, socket)| socket.connection().is_some_and(|one| one.is_for(segment)))?;
+        Some(id)
+    }
 
-        let (&id, listener) = match segment.body {
+    fn receive_without_connection(&mut self, segment: Segment, now: SimTime) {
+        let listeners = self.by_id.select(Key::Listens(segment.to.port));
+        let listeners: Vec<_> = listeners
+            .filter(|(_, one)| covers(one.bound.unwrap_or_default(), segment.to))
+            .collect();
+
+        let (id, listener) = match segment.body {
             Body::Reset => return,
             // Several listeners share a port with `SO_REUSEPORT`.
             Body::Syn { .. } if !listeners.is_empty() => {
@@ -681,11 +699,12 @@ impl Sockets {
     }
 
     fn abort_unaccepted(&mut self, listener: SocketId) {
-        for socket in self.by_id.values_mut() {
-            if socket.owner == Owner::Listener(listener) {
-                socket.owner = Owner::None;
-                self.unsent.extend(socket.abort());
-            }
+        let key = Key::Unaccepted(listener);
+
+        for id in self.by_id.list_ids(key..=key) {
+            let socket = self.by_id.get_mut(id).expect("the socket exists");
+            socket.owner = Owner::None;
+            self.unsent.extend(socket.abort());
         }
     }
 
@@ -695,8 +714,42 @@ impl Sockets {
     }
 
     fn get(&mut self, id: SocketId) -> &mut Socket {
-        self.by_id.get_mut(&id).expect("the socket exists")
+        self.by_id.get_mut(id).expect("the socket exists")
     }
+}
+
+impl Indexed for Socket {
+    fn list_keys(&self) -> Keys {
+        let port = self.find_local_address().map(|address| address.port);
+        let connection = self.connection().filter(|one| one.phase != Phase::Closed);
+        let deadline = connection.and_then(|one| one.find_deadline(&self.options));
+
+        let of_owner = match self.owner {
+            Owner::Program(inode) => Some(Key::Inode(inode)),
+            Owner::Listener(listener) => Some(Key::Unaccepted(listener)),
+            Owner::Kernel(_) => find_end_of_linger(self).map(Key::Lingers),
+            Owner::None => None,
+        };
+        let of_role = match connection {
+            Some(one) => Some(Key::Ends([one.local, one.remote])),
+            None => port.filter(|_| self.is_listening()).map(Key::Listens),
+        };
+
+        [
+            of_owner,
+            of_role,
+            port.map(Key::Port),
+            deadline.map(Key::Deadline),
+        ]
+    }
+}
+
+/// Returns `None` unless the program has closed the socket, and the peer has acknowledged everything.
+fn find_end_of_linger(socket: &Socket) -> Option<SimTime> {
+    let Owner::Kernel(since) = socket.owner else {
+        return None;
+    };
+    (!socket.connection()?.awaits_peer()).then(|| since + LINGER_TIME)
 }
 
 /// Only the end that has closed first keeps its port in TIME_WAIT.

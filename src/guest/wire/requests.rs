@@ -38,7 +38,9 @@ declare_requests! {
         FindSocket { inode: u64, was_passed: bool } -> SocketId,
         /// The socket is on its way through a Unix socket, and stays open meanwhile.
         PassSocket { socket: SocketId, inode: u64 } -> (),
-        /// The process has closed all other sockets.
+        /// The process has closed its last descriptor of the socket.
+        CloseSocket { socket: SocketId } -> (),
+        /// `execve` has closed all other sockets of the process.
         KeepSockets { sockets: Vec<SocketId> } -> (),
         /// The child gets the sockets, the mappings and the segments of its parent.
         Fork { child: Slot } -> (),

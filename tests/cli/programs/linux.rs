@@ -110,6 +110,7 @@ fn calls_follow_their_man_pages() {
         "ping-pong.sh",
         "socket-options.py",
         "shared-ports.py",
+        "many-sockets.py",
         "own-attributes.py",
         "kill-group.py",
         "write-with-dsync.py",

@@ -23,10 +23,10 @@ use crate::wire::linux::{
     F_SETOWN, F_SETOWN_EX, FIONREAD, O_NONBLOCK, SIOCOUTQ, STDERR_FILENO, TCGETS, TCGETS2,
     TIOCGWINSZ,
 };
-use crate::wire::{Identity, SocketId, requests};
+use crate::wire::{Identity, SocketId, SocketState, requests};
 use crate::{interfaces, link, locks, opening, paths, readiness, sockets};
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     Stdin,
     Output(OutputStream),
@@ -66,6 +66,8 @@ pub(crate) struct Descriptors {
     /// Has all simulated sockets, timers and epoll sets, and the other descriptors that the program
     /// has used.
     files: BTreeMap<i32, Rc<OpenFile>>,
+    by_kind: BTreeSet<(Kind, i32)>,
+    /// Only `set_socket_state` may change a state.
     pub(crate) sockets: SocketStates,
     pub(crate) epoll_sets: BTreeMap<u64, EpollSet>,
     pub(crate) signal_sets: BTreeMap<u32, SignalSet>,
@@ -84,8 +86,34 @@ impl Descriptors {
     }
 
     pub(crate) fn find_by_kind(&self, kind: Kind) -> Option<i32> {
-        let mut kinds = self.list_kinds();
-        kinds.find_map(|(descriptor, own)| (own == kind).then_some(descriptor))
+        let (_, descriptor) = self.by_kind.range((kind, 0)..=(kind, i32::MAX)).next()?;
+        Some(*descriptor)
+    }
+
+    pub(crate) fn list_high_sockets(&self) -> Vec<i32> {
+        let high = self.files.range(link::RESERVED.end() + 1..);
+        let sockets = high.filter(|(_, file)| matches!(file.kind, Kind::Socket(_)));
+        sockets.map(|(descriptor, _)| *descriptor).collect()
+    }
+
+    pub(crate) fn set_socket_state(&mut self, state: SocketState) {
+        self.sockets.insert(state.socket, state);
+
+        for set in self.epoll_sets.values_mut() {
+            set.follow(&state);
+        }
+    }
+
+    fn insert(&mut self, descriptor: i32, file: Rc<OpenFile>) {
+        self.remove(descriptor);
+        self.by_kind.insert((file.kind, descriptor));
+        self.files.insert(descriptor, file);
+    }
+
+    fn remove(&mut self, descriptor: i32) -> Option<Rc<OpenFile>> {
+        let file = self.files.remove(&descriptor)?;
+        self.by_kind.remove(&(file.kind, descriptor));
+        Some(file)
     }
 }
 
@@ -171,9 +199,10 @@ impl Process {
             is_sdk_output: Cell::new(false),
             name: OnceCell::new(),
         };
-        self.descriptors.files.insert(descriptor, Rc::new(file));
+        self.descriptors.insert(descriptor, Rc::new(file));
     }
 
+    /// Call this function after `execve`, which closes descriptors unseen.
     pub(crate) fn release_closed_sockets(&mut self) {
         let Descriptors { files, sockets, .. } = &mut self.descriptors;
         let find_socket = |file: &Rc<OpenFile>| match file.kind {
@@ -218,7 +247,7 @@ impl Process {
     }
 
     fn forget_descriptor(&mut self, descriptor: i32) {
-        let Some(file) = self.descriptors.files.remove(&descriptor) else {
+        let Some(file) = self.descriptors.remove(descriptor) else {
             return;
         };
 
@@ -236,7 +265,8 @@ impl Process {
                 for set in table.epoll_sets.values_mut() {
                     set.remove(id);
                 }
-                self.release_closed_sockets();
+                table.sockets.remove(&id);
+                self.announce(requests::CloseSocket { socket: id });
             }
             _ => {}
         }
@@ -247,7 +277,7 @@ impl Process {
         self.forget_descriptor(to);
 
         if let Some(file) = self.descriptors.files.get(&from).cloned() {
-            self.descriptors.files.insert(to, file);
+            self.descriptors.insert(to, file);
         }
     }
 

@@ -43,8 +43,10 @@ pub(crate) fn control(
                 EPOLL_CTL_DEL => Event::default(),
                 _ => event.read()?,
             };
+            let state = with(|process| process.descriptors.sockets[&socket]);
+
             change_set(set, |set| {
-                set.control(operation, (descriptor, socket), wanted)
+                set.control(operation, (descriptor, &state), wanted)
             })
         }
         (_, Kind::Socket(_)) => Err(Errno::INVAL),

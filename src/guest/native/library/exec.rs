@@ -79,6 +79,7 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
             blocked_signals: process.running_thread().blocked_signals,
             pending_signals: [&own[..], &process.pending_signals.0].concat(),
             signal_descriptors: signal_descriptors::list(process),
+            high_sockets: process.descriptors.list_high_sockets(),
             name: short_name,
             image,
         };

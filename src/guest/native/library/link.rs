@@ -182,8 +182,9 @@ impl Process {
         self.link.previews = core::mem::take(&mut news.previews);
         self.link.noticed_bytes = 0;
 
-        let states = news.states.iter().map(|state| (state.socket, *state));
-        self.descriptors.sockets.extend(states);
+        for state in &news.states {
+            self.descriptors.set_socket_state(*state);
+        }
 
         // Only a turn ends a sync, so no waiting thread misses this.
         self.node.family.ended_syncs = news.ended_syncs;

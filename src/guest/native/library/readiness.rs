@@ -51,7 +51,7 @@ impl Descriptors {
             && interest.events as u32 == POLLIN
             && let Some(Kind::Epoll(id)) = self.find(interest.descriptor)
         {
-            let is_ready = self.epoll_sets[&id].has_events(&self.sockets)
+            let is_ready = self.epoll_sets[&id].has_events()
                 || changes.is_some_and(|changes| self.has_real_events(id, *interest, changes));
             interest.occurred = if is_ready { interest.events } else { 0 };
             return is_ready.into();
@@ -69,7 +69,7 @@ impl Descriptors {
                     interest.occurred =
                         (self.sockets[&id].events & (wanted | POLLERR | POLLHUP)) as i16;
                 }
-                Some(Kind::Epoll(id)) if self.epoll_sets[&id].has_events(&self.sockets) => {
+                Some(Kind::Epoll(id)) if self.epoll_sets[&id].has_events() => {
                     interest.occurred |= (wanted & POLLIN) as i16;
                 }
                 _ => {}

@@ -108,6 +108,7 @@ impl Startup {
         let mut process = Process::new(Node::map()?, Thread::new(stack));
         let mut legacy = Legacy::load()?;
         let image = core::mem::take(&mut legacy.image);
+        let high_sockets = core::mem::take(&mut legacy.high_sockets);
         inherit(&mut process, legacy)?;
         adopt_first_thread(&mut process)?;
 
@@ -145,7 +146,7 @@ impl Startup {
         process.introduce(&member);
 
         // `execve` has closed some descriptors, and removed all mappings.
-        sockets::find_inherited_sockets(&mut process);
+        sockets::find_inherited_sockets(&mut process, high_sockets);
         if process.node.has_mappings {
             memory::announce_mappings(&mut process);
         }

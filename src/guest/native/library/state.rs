@@ -105,6 +105,8 @@ declare_structs! {
         pending_signals: Vec<Signal>,
         /// Each descriptor of `signalfd`, with its signals.
         signal_descriptors: Vec<(i32, u64)>,
+        /// The descriptors of simulated sockets above the reserved ones.
+        high_sockets: Vec<i32>,
         /// The name of the new process, and its executable.
         name: Vec<u8>,
         image: Image,

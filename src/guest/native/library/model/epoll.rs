@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 
 use crate::wire::events::{READABLE, WRITABLE};
 use crate::wire::linux::{
@@ -12,11 +13,15 @@ use crate::wire::{Errno, SocketId, SocketState};
 pub(crate) type SocketStates = BTreeMap<SocketId, SocketState>;
 /// Has the layout of `struct epoll_event`: the bits, and two words for the program.
 pub(crate) type Event = [u32; 3];
+/// A socket, and the descriptor with which the program has added it.
+type WatchId = (SocketId, i32);
 
 #[derive(Default)]
 pub(crate) struct EpollSet {
-    /// A reported socket moves to the end, so that a short buffer starves no other.
-    watches: Vec<Watch>,
+    watches: BTreeMap<WatchId, Watch>,
+    /// The watches that have an event, by their places. A wait looks at no other.
+    ready: BTreeMap<u64, WatchId>,
+    last_place: u64,
     /// True if the set is in another one.
     pub(crate) is_nested: bool,
     /// True if the real descriptors have left no room in the last buffer.
@@ -70,8 +75,8 @@ impl SetVersions {
 }
 
 struct Watch {
-    descriptor: i32,
-    socket: SocketId,
+    /// The order of reports. A reported watch moves to the end, so that a short buffer starves no other.
+    place: u64,
     wanted: Event,
     /// The edges at the last report since the program has set `wanted`.
     reported: Option<[u64; 2]>,
@@ -81,55 +86,87 @@ impl EpollSet {
     pub(crate) fn control(
         &mut self,
         operation: i32,
-        (descriptor, socket): (i32, SocketId),
+        (descriptor, state): (i32, &SocketState),
         wanted: Event,
     ) -> Result<(), Errno> {
-        let is_same = |watch: &Watch| (watch.descriptor, watch.socket) == (descriptor, socket);
+        let id = (state.socket, descriptor);
+
+        let place = match (operation, self.watches.get(&id)) {
+            (EPOLL_CTL_ADD, None) => self.take_place(),
+            (EPOLL_CTL_ADD, Some(_)) => return Err(Errno::EXIST),
+            (EPOLL_CTL_MOD, Some(watch)) => watch.place,
+            (EPOLL_CTL_DEL, Some(_)) => {
+                self.remove_watch(id);
+                return Ok(());
+            }
+            (EPOLL_CTL_MOD | EPOLL_CTL_DEL, None) => return Err(Errno::NOENT),
+            _ => return Err(Errno::INVAL),
+        };
+
         let watch = Watch {
-            descriptor,
-            socket,
+            place,
             wanted,
             reported: None,
         };
-
-        match (operation, self.watches.iter().position(is_same)) {
-            (EPOLL_CTL_ADD, None) => self.watches.push(watch),
-            (EPOLL_CTL_ADD, Some(_)) => return Err(Errno::EXIST),
-            (EPOLL_CTL_MOD, Some(index)) => self.watches[index] = watch,
-            (EPOLL_CTL_DEL, Some(index)) => drop(self.watches.remove(index)),
-            (EPOLL_CTL_MOD | EPOLL_CTL_DEL, None) => return Err(Errno::NOENT),
-            _ => return Err(Errno::INVAL),
-        }
+        self.watches.insert(id, watch);
+        self.follow(state);
         Ok(())
     }
 
+    /// Call this function with each new state of a socket.
+    pub(crate) fn follow(&mut self, state: &SocketState) {
+        for (id, watch) in self.watches.range(list_ids(state.socket)) {
+            match watch.find_events(state) {
+                0 => self.ready.remove(&watch.place),
+                _ => self.ready.insert(watch.place, *id),
+            };
+        }
+    }
+
     pub(crate) fn remove(&mut self, socket: SocketId) {
-        self.watches.retain(|watch| watch.socket != socket);
+        while let Some((&id, _)) = self.watches.range(list_ids(socket)).next() {
+            self.remove_watch(id);
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.watches.is_empty()
     }
 
-    pub(crate) fn has_events(&self, states: &SocketStates) -> bool {
-        let mut watches = self.watches.iter();
-        watches.any(|watch| watch.find_events(&states[&watch.socket]) != 0)
+    pub(crate) fn has_events(&self) -> bool {
+        !self.ready.is_empty()
     }
 
     pub(crate) fn take_events(&mut self, states: &SocketStates, limit: usize) -> Vec<Event> {
-        let is_ready = |watch: &mut Watch| watch.find_events(&states[&watch.socket]) != 0;
-        let ready: Vec<Watch> = self.watches.extract_if(.., is_ready).take(limit).collect();
-
         let mut events = Vec::new();
-        for mut watch in ready {
-            let state = &states[&watch.socket];
+
+        for id @ (socket, _) in Vec::from_iter(self.ready.values().copied().take(limit)) {
+            let state = &states[&socket];
+            let mut watch = self.remove_watch(id);
             events.push([watch.find_events(state), watch.wanted[1], watch.wanted[2]]);
 
             watch.reported = Some(state.edges);
-            self.watches.push(watch);
+            watch.place = self.take_place();
+            self.watches.insert(id, watch);
+            self.follow(state);
         }
         events
     }
+
+    fn take_place(&mut self) -> u64 {
+        self.last_place += 1;
+        self.last_place
+    }
+
+    fn remove_watch(&mut self, id: WatchId) -> Watch {
+        let watch = self.watches.remove(&id).expect("the set has the watch");
+        self.ready.remove(&watch.place);
+        watch
+    }
+}
+
+fn list_ids(socket: SocketId) -> RangeInclusive<WatchId> {
+    (socket, i32::MIN)..=(socket, i32::MAX)
 }
 
 impl Watch {
@@ -158,18 +195,49 @@ mod tests {
     use crate::wire::linux::POLLIN;
 
     #[test]
+    fn wait_needs_no_state_of_an_idle_socket() {
+        let mut set = EpollSet::default();
+        let describe = |socket, events| SocketState {
+            socket,
+            events,
+            ..SocketState::default()
+        };
+
+        for socket in 0..1_000 {
+            let wanted = [POLLIN, socket as u32, 0];
+            let member = (0, &describe(socket, WRITABLE));
+            set.control(EPOLL_CTL_ADD, member, wanted).unwrap();
+        }
+        assert!(!set.has_events());
+
+        let state = describe(500, READABLE);
+        set.follow(&state);
+        let events = set.take_events(&[(500, state)].into(), 9);
+        assert_eq!(events, [[POLLIN, 500, 0]]);
+        assert!(set.has_events());
+
+        set.remove(500);
+        assert!(!set.has_events());
+    }
+
+    #[test]
     fn flags_decide_how_often_an_event_repeats() {
         let mut set = EpollSet::default();
         let mut states = SocketStates::new();
 
         for (socket, flag) in [(1, 0), (2, EPOLLET), (3, EPOLLONESHOT)] {
             let state = states.entry(socket).or_default();
+            state.socket = socket;
             state.events = READABLE | WRITABLE;
             let wanted = [POLLIN | flag, socket as u32, 0];
-            set.control(EPOLL_CTL_ADD, (0, socket), wanted).unwrap();
+            set.control(EPOLL_CTL_ADD, (0, state), wanted).unwrap();
         }
 
         let mut take = |states: &SocketStates, limit| -> Vec<u32> {
+            for state in states.values() {
+                set.follow(state);
+            }
+
             let events = set.take_events(states, limit);
             assert!(events.iter().all(|event| event[0] == POLLIN));
             events.iter().map(|event| event[1]).collect()

@@ -8,7 +8,7 @@ const MAX_UNSENT_BYTES: usize = 64 << 10;
 /// A longer line is a flood for the simulator, so the library need not wait for its end.
 const MAX_LINE_BYTES: usize = 65 << 20;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum OutputStream {
     Stdout,
     Stderr,

@@ -36,13 +36,13 @@ pub(crate) struct NetworkSocket {
     is_ipv6: bool,
 }
 
-/// Call this function after `execve`.
-pub(crate) fn find_inherited_sockets(process: &mut Process) {
+/// Call this function after `execve`. `high` has the descriptors of sockets above the reserved ones.
+pub(crate) fn find_inherited_sockets(process: &mut Process, high: Vec<i32>) {
     if !process.node.has_sockets {
         return;
     }
 
-    for descriptor in 0..*link::RESERVED.start() {
+    for descriptor in (0..*link::RESERVED.start()).chain(high) {
         let _ = process.find_kind(descriptor);
     }
     process.release_closed_sockets();
@@ -431,8 +431,10 @@ impl NetworkSocket {
         let mut previews = process.link.previews.iter();
         let index = previews.position(|(id, bytes)| *id == self.id && bytes.len() <= limit)?;
 
-        let state = process.descriptors.sockets.get_mut(&self.id);
-        state.filter(|state| !state.is_shared)?.events = WRITABLE;
+        let state = process.descriptors.sockets.get(&self.id);
+        let mut state = *state.filter(|state| !state.is_shared)?;
+        state.events = WRITABLE;
+        process.descriptors.set_socket_state(state);
 
         let peeks = false;
         self.give_notice(process, requests::Receive { limit, peeks });
