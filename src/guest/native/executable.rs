@@ -70,7 +70,10 @@ fn read_image(path: &Path) -> Result<Image, &'static str> {
         .as_ref()
         .is_some_and(|path| !contains(path, b"ld-linux"))
     {
-        return Err("loads another C library than glibc, such as musl: link it statically");
+        return Err(
+            "loads another C library than glibc, such as musl: link it statically, or start it \
+             through its loader",
+        );
     }
 
     let names = read_symbol_names(&elf).unwrap_or_default();
