@@ -11,6 +11,7 @@
 //!   them for `/proc`, and `holders` knows their processes.
 //! * `sdk_output` collects the assertions of programs.
 //! * `processes` lets the programs of a host signal each other, and `shared_memory` has their segments.
+//!   `watches` has their common part of `inotify`.
 //!
 //! The library passes each call of TCP and UDP, and each change of a file, to this folder. It is
 //! safe code, and does not depend on the engine. A real folder is the page cache, and `restore`
@@ -55,6 +56,7 @@ mod syncs;
 mod tcp_information;
 #[cfg(test)]
 mod tests;
+mod watches;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,6 +81,7 @@ pub(crate) use services::DeadPort;
 use shared_memory::{Origin, SharedMemory};
 pub(super) use sockets::{SocketEvent, Sockets};
 pub(crate) use syncs::SyncOutcome;
+use watches::Watches;
 
 use super::Inspection;
 #[cfg(unix)]
@@ -115,6 +118,7 @@ pub(super) struct Kernel {
     /// The process of each program that takes its turns, unless that is the first one.
     takers: BTreeMap<ProgramIndex, Slot>,
     shared_memory: SharedMemory,
+    watches: Watches,
     /// The time on the steady clock at which a fault may next stop the host.
     pub(super) next_stop: Option<SimTime>,
     /// The limit of the real memory of each program.
@@ -195,6 +199,7 @@ impl Kernel {
         Ok(Kernel {
             steady: SimTime::ZERO,
             shared_memory: SharedMemory::new(folder.path()),
+            watches: Watches::default(),
             folder,
             devices: None,
             holders: Holders::default(),
@@ -277,6 +282,10 @@ impl Kernel {
         self.takers.remove(&program);
         self.processes.end_program(program);
         self.shared_memory.end_processes(|(own, _)| own == program);
+
+        if self.processes.list_all_real_ids().next().is_none() {
+            self.watches = Watches::default();
+        }
 
         self.forget_passed_sockets(|passed| passed.sender == program);
 
@@ -515,6 +524,14 @@ impl Kernel {
                 }
                 reply.done()
             }
+            HostRequest::WatchEvents { events, reply } => {
+                self.watches.events |= events;
+                self.wake_other_programs(program);
+                reply.done()
+            }
+            HostRequest::NumberCookie { real, reply } => {
+                reply.with(self.watches.number_cookie(real))
+            }
             HostRequest::WakeHost { reply } => {
                 self.wake_other_programs(program);
                 reply.done()
@@ -606,6 +623,7 @@ impl Kernel {
         news.ended_syncs = devices.disk.syncs.ended;
         news.has_failed_syncs = devices.disk.syncs.has_failures();
         news.spare_pages = devices.disk.count_free_blocks();
+        news.watched_events = self.watches.events;
         news.next_stop = self.next_stop.map_or(0, SimTime::as_ns);
         news
     }

@@ -184,8 +184,14 @@ macro_rules! with_system_calls {
             199 fremovexattr() fails(OPNOTSUPP);
             452 fchmodat2() fails(NOSYS);
             303 name_to_handle_at() fails(OPNOTSUPP);
-            253 inotify_init() fails(NOSYS);
-            294 inotify_init1() fails(NOSYS);
+
+            // Watches of files.
+            253 inotify_init() simulated(watches::create_queue(call));
+            294 inotify_init1(flags: Flags) simulated(watches::create_queue(call));
+            254 inotify_add_watch(queue: Descriptor, path: Path, mask: u32)
+                simulated(watches::add_watch(queue, &path, mask));
+            255 inotify_rm_watch(queue: Descriptor, watch: i32)
+                simulated(readiness::forward_change(call));
 
             // Sockets.
             41 socket(family: i32, kind: Flags, protocol: i32)
@@ -514,8 +520,6 @@ macro_rules! with_system_calls {
             248 add_key() refused;
             249 request_key() refused;
             250 keyctl() refused;
-            254 inotify_add_watch() refused;
-            255 inotify_rm_watch() refused;
             256 migrate_pages() refused;
             274 get_robust_list() refused;
             279 move_pages() refused;

@@ -38,6 +38,7 @@ declare_errors! {
     NOTDIR = 20,
     ISDIR = 21,
     INVAL = 22,
+    MFILE = 24,
     NOTTY = 25,
     FBIG = 27,
     NOSPC = 28,

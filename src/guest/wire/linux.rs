@@ -139,6 +139,15 @@ pub(crate) const EPOLL_CTL_ADD: i32 = 1;
 pub(crate) const EPOLL_CTL_DEL: i32 = 2;
 pub(crate) const EPOLL_CTL_MOD: i32 = 3;
 
+// Events and flags of watches (`man 7 inotify`).
+pub(crate) const IN_ACCESS: u32 = 0x1;
+pub(crate) const IN_CLOSE_NOWRITE: u32 = 0x10;
+pub(crate) const IN_OPEN: u32 = 0x20;
+pub(crate) const IN_ALL_EVENTS: u32 = 0xfff;
+pub(crate) const IN_UNMOUNT: u32 = 0x2000;
+pub(crate) const IN_IGNORED: u32 = 0x8000;
+pub(crate) const IN_DONT_FOLLOW: u32 = 0x200_0000;
+
 // Sockets (`man 2 socket`, `listen`, `shutdown`).
 pub(crate) const AF_UNSPEC: u16 = 0;
 pub(crate) const AF_UNIX: u16 = 1;

@@ -290,6 +290,8 @@ declare_structs! {
         spare_pages: u64,
         /// The time of the lock-step protocol at which a fault may next stop the host, or 0.
         next_stop: u64,
+        /// The events that a queue of `inotify` on the host can get. 0 until the host has a queue.
+        watched_events: u32,
     }
 }
 

@@ -67,6 +67,10 @@ declare_requests! {
         SearchMemory { real_id: u32 } -> (),
         /// Another program of the host may wait for a Unix socket or a shared futex.
         WakeHost {} -> (),
+        /// A queue of `inotify` can get these events from now on.
+        WatchEvents { events: u32 } -> (),
+        /// Returns the cookie of `inotify` that programs see.
+        NumberCookie { real: u32 } -> u32,
     }
 }
 

@@ -197,6 +197,62 @@ fn cycle_of_locks_between_two_commands_is_a_deadlock() {
     );
 }
 
+/// Returns the log. Only the lines with `= ` must be equal.
+fn compare_with_kernel(folder: &Folder, program: &str, arguments: &[&str]) -> String {
+    let list_results = |text: &str| {
+        let results = text.lines().filter_map(|line| line.split_once("= "));
+        Vec::from_iter(results.map(|(_, result)| result.to_owned()))
+    };
+
+    fs::create_dir(folder.0.join("real")).unwrap();
+    let mut real = Command::new(folder.0.join(program));
+    let real = real.args(arguments).current_dir(folder.0.join("real"));
+    let real = real.output().unwrap();
+    assert!(real.status.success(), "{real:?}");
+
+    let processes = format!(
+        "servers.processes = ['{{{{ bin }}}} {}']",
+        arguments.join(" ")
+    );
+    write_scenario(folder, program, &processes);
+    folder
+        .atropos("run test.toml --check-determinism")
+        .with(VALID);
+
+    let log = read_log(folder);
+    let expected = list_results(&String::from_utf8(real.stdout).unwrap());
+    let simulated = list_results(&log);
+    assert!(
+        expected.len() > 5 && expected.len() == simulated.len(),
+        "{log}"
+    );
+
+    for (expected, simulated) in expected.iter().zip(&simulated) {
+        assert_eq!(simulated, expected);
+    }
+    log
+}
+
+#[test]
+fn inotify_has_the_events_of_the_real_kernel() {
+    let Some(folder) = open_cases() else { return };
+
+    let log = compare_with_kernel(&folder, "inotify.py", &[]);
+    assert!(log.contains("cookies [0, 1, 2, 3, 4]"), "{log}");
+}
+
+#[test]
+fn inotify_reports_the_changes_of_another_command_at_once() {
+    let Some(folder) = open_cases() else { return };
+    let processes = "servers.processes = ['{{ bin }} change', '{{ bin }} watch']";
+    write_scenario(&folder, "inotify-of-commands.py", processes);
+    folder.atropos("run test.toml").with(VALID);
+
+    let log = read_log(&folder);
+    assert!(log.contains("all events were in time"), "{log}");
+    assert!(log.contains("the reads of a read-only file"), "{log}");
+}
+
 #[test]
 fn log_names_what_the_host_lacks() {
     let Some(folder) = open_cases() else { return };

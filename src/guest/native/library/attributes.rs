@@ -9,7 +9,7 @@ use crate::paths::{self, Place};
 use crate::pointer::Pointer;
 use crate::wire::linux::{AT_EMPTY_PATH, UTIME_NOW, UTIME_OMIT};
 use crate::wire::{SAME_TIME, USER, requests};
-use crate::{host, time};
+use crate::{host, time, watches};
 
 pub(crate) fn change_mode(place: &Place, mode: u32) -> Result {
     let status = find_writable(place, 0)?;
@@ -30,6 +30,8 @@ pub(crate) fn change_owner(place: &Place, ids: [i32; 2], flags: usize) -> Result
         kernel::change_owner(place.folder, &place.path, ids[0], ids[1], flags)?;
     } else if ids.iter().any(|id| ![-1, USER.cast_signed()].contains(id)) {
         return Err(Errno::PERM);
+    } else if ids != [-1; 2] {
+        watches::touch(place, flags, [true; 2]);
     }
     report_change(&status, [SAME_TIME; 2])
 }
@@ -66,7 +68,11 @@ pub(crate) fn change_times(place: &Place, times: Option<[Time; 2]>, flags: usize
     };
 
     let [accessed, modified] = times.unwrap_or([[0, UTIME_NOW]; 2]).map(convert);
-    report_change(&find_writable(place, flags)?, [accessed?, modified?])
+    let status = find_writable(place, flags)?;
+    let times = [accessed?, modified?];
+
+    watches::touch(place, flags, times.map(|time| time != SAME_TIME));
+    report_change(&status, times)
 }
 
 /// The disk has no extended attributes, as with the mount option `nouser_xattr`.

@@ -24,7 +24,7 @@ use crate::wire::linux::{
     TIOCGWINSZ,
 };
 use crate::wire::{Identity, SocketId, SocketState, requests};
-use crate::{interfaces, link, locks, opening, paths, readiness, sockets};
+use crate::{interfaces, link, locks, opening, paths, readiness, sockets, watches};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
@@ -38,6 +38,8 @@ pub(crate) enum Kind {
     Timer(i32),
     /// An event descriptor that stands for the `signalfd` with this number.
     Signals(u32),
+    /// A real queue of `inotify`.
+    Watches,
     /// A real socket, which reaches no other machine.
     LocalSocket,
     /// A simulated socket.
@@ -179,6 +181,7 @@ impl Process {
                 found.map_or(Kind::LocalSocket, Kind::Socket)
             }
             FileType::Socket => Kind::LocalSocket,
+            FileType::Anonymous if watches::is_queue(self, descriptor) => Kind::Watches,
             FileType::Pipe | FileType::Anonymous => Kind::Stream,
             FileType::Device(device) if RANDOM_DEVICES.contains(&device) => Kind::Random,
             FileType::Regular => Kind::File(identity),

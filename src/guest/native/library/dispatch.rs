@@ -21,6 +21,7 @@ use crate::{
     attributes, children, delivery, descriptors, epoll, exec, files, folders, futex, groups, host,
     limits, locks, memory, opening, paths, pointer, processes, readiness, segments,
     signal_descriptors, signals, sockets, status, syncs, threads, time, timers, transfers, user,
+    watches,
 };
 
 pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
@@ -42,7 +43,14 @@ pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
         Support::Refused(remedy) => refuse_call(name, remedy),
     };
 
-    if with(|process| process.node.settings.lists_calls) {
+    let lists_calls = with(|process| {
+        if process.node.has_watches() {
+            watches::follow_call(process, call);
+        }
+        process.node.settings.lists_calls
+    });
+
+    if lists_calls {
         report_call(name, call, result);
     }
     result

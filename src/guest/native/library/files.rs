@@ -3,18 +3,19 @@
 //! The real file is the page cache, so reads need no simulation. The simulator learns of each change,
 //! and knows what is on the disk.
 
+use crate::folders::check_writable;
 use crate::kernel::{self, Errno, PAGE_BYTES, Result};
 use crate::layouts::FileType;
 use crate::link::{self, request_file};
-use crate::opening::{open_real_file, restore_flags};
+use crate::opening::restore_flags;
 use crate::paths::Place;
 use crate::state::{Process, with};
 use crate::wire::linux::{
-    FALLOC_FL_KEEP_SIZE, O_ACCMODE, O_APPEND, O_DIRECT, O_DSYNC, O_NONBLOCK, O_RDONLY, O_SYNC,
-    O_WRONLY, SEEK_CUR, SEEK_SET,
+    FALLOC_FL_KEEP_SIZE, O_ACCMODE, O_APPEND, O_DIRECT, O_DSYNC, O_RDONLY, O_SYNC, SEEK_CUR,
+    SEEK_SET,
 };
 use crate::wire::{Identity, requests};
-use crate::{host, syncs};
+use crate::{host, syncs, watches};
 
 const MAX_BYTES_PER_REQUEST: usize = 1 << 20;
 /// The largest file of ext4.
@@ -102,15 +103,19 @@ fn report_write(
 }
 
 pub(crate) fn truncate(place: &Place, size: u64) -> Result {
-    let (descriptor, _) = open_real_file(place, O_WRONLY | O_NONBLOCK, 0)?;
-    let result = change_size(descriptor, size);
+    let status = place.find_status(0)?;
+    if status.kind() == FileType::Regular {
+        check_writable(&status, false, place)?;
+    }
 
-    kernel::close(descriptor)?;
-    result
+    change_size(status.identity(), size, || {
+        kernel::truncate(&place.path, size as usize)
+    })
 }
 
 pub(crate) fn resize(descriptor: i32, size: u64) -> Result {
-    change_size(descriptor, size)?;
+    let file = kernel::get_file_status(descriptor)?.identity();
+    change_size(file, size, || kernel::resize_file(descriptor, size))?;
 
     if size == 0 {
         with(|process| process.find_open_file(descriptor))?
@@ -145,19 +150,20 @@ pub(crate) fn fallocate(descriptor: i32, mode: i32, offset: u64, size: u64) -> R
         keeps_size,
     })?;
 
-    match keeps_size || offset + size <= status.size {
-        true => Ok(0),
-        false => change_size(descriptor, offset + size),
+    let end = offset + size;
+    if keeps_size || end <= status.size {
+        watches::touch(&Place::of_descriptor(descriptor), 0, [false, true]);
+        return Ok(0);
     }
+    change_size(file, end, || kernel::resize_file(descriptor, end))
 }
 
-fn change_size(descriptor: i32, size: u64) -> Result {
+fn change_size(file: Identity, size: u64, execute: impl FnOnce() -> Result) -> Result {
     if size > MAX_FILE_BYTES {
         return Err(Errno::FBIG);
     }
-    demand_room(kernel::resize_file(descriptor, size))?;
+    demand_room(execute())?;
 
-    let file = kernel::get_file_status(descriptor)?.identity();
     request_file(requests::Resize { file, size })?;
     Ok(0)
 }

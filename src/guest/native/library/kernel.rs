@@ -15,8 +15,8 @@ use crate::wire::calls::numbers as nr;
 use crate::wire::linux::{
     _LINUX_CAPABILITY_VERSION_3, ADDR_NO_RANDOMIZE, AF_UNIX, AT_FDCWD, F_DUPFD, F_DUPFD_CLOEXEC,
     F_GETFD, F_GETFL, F_GETLK, F_GETSIG, F_OFD_GETLK, F_OFD_SETLK, F_SETFD, F_SETFL, F_SETLK,
-    F_SETSIG, FUTEX_WAIT, FUTEX_WAKE, PATH_MAX, PR_CAPBSET_DROP, PR_GET_NAME, PR_SET_NAME,
-    PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TSC,
+    F_SETSIG, FIONREAD, FUTEX_WAIT, FUTEX_WAKE, PATH_MAX, PR_CAPBSET_DROP, PR_GET_NAME,
+    PR_SET_NAME, PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TSC,
     PR_SYS_DISPATCH_ON, PR_TSC_ENABLE, PR_TSC_SIGSEGV, SA_RESTORER, SECCOMP_MODE_FILTER,
     SIG_SETMASK,
 };
@@ -191,6 +191,28 @@ path_calls! {
     fn change_mode(folder: i32, path: &CStr, mode: u32) = fchmodat;
     fn change_owner(folder: i32, path: &CStr, user: i32, group: i32, flags: usize) = fchownat;
     fn check_access(folder: i32, path: &CStr, mode: u32, flags: usize) = faccessat2;
+    fn truncate(path: &CStr, size: usize) = truncate;
+    fn add_watch(queue: i32, path: &CStr, mask: u32) = inotify_add_watch;
+}
+
+pub(crate) fn change_times(folder: i32, path: &CStr, times: &[Time; 2], flags: usize) -> Result {
+    let arguments = [folder as usize, address_of(path), address_of(times), flags];
+
+    // SAFETY: the kernel only reads the path and the times.
+    unsafe { syscall(nr::utimensat, arguments) }
+}
+
+pub(crate) fn count_unread_bytes(descriptor: i32) -> Result {
+    let mut count = 0u32;
+    let arguments = [
+        descriptor as usize,
+        FIONREAD as usize,
+        address_of_mut(&mut count),
+    ];
+
+    // SAFETY: the kernel writes one `int`.
+    unsafe { syscall(nr::ioctl, arguments) }?;
+    Ok(count as usize)
 }
 
 /// Makes each later system call of this thread a SIGSYS.

@@ -106,6 +106,7 @@ mod turns;
 mod user;
 #[allow(unsafe_code)]
 mod vdso;
+mod watches;
 #[forbid(unsafe_code)]
 #[path = "../../wire/mod.rs"]
 mod wire;

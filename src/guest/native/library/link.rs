@@ -192,6 +192,11 @@ impl Process {
         self.node.next_stop = news.next_stop;
         self.node.spare_pages = news.spare_pages;
 
+        self.node.watched_events = news.watched_events;
+        if self.node.has_watches() {
+            self.begin_sharing();
+        }
+
         let family = &mut self.node.family;
         for slot in &news.uninformed {
             family.members[*slot].has_news = true;

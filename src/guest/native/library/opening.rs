@@ -120,7 +120,7 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
 }
 
 /// Also returns true if the call has truncated an existing file.
-pub(crate) fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)> {
+fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)> {
     /// `/dev/null`, `/dev/zero`, `/dev/full`, `/dev/random` and `/dev/urandom`.
     const HARMLESS_DEVICES: [u64; 5] = [0x103, 0x105, 0x107, 0x108, 0x109];
     /// `/dev/tty`. A server has no terminal, and must not reach that of atropos.

@@ -26,7 +26,7 @@ use crate::segments::Attachment;
 use crate::system_files::LastSystemFile;
 use crate::threads::{Thread, Threads};
 use crate::wire::image::Image;
-use crate::wire::linux::{MAP_SHARED, PROT_READ, PROT_WRITE, SIGRTMAX};
+use crate::wire::linux::{IN_ALL_EVENTS, MAP_SHARED, PROT_READ, PROT_WRITE, SIGRTMAX};
 use crate::wire::{self, Field, Identity, Inode, Settings, Signal, Slot, declare_structs};
 
 /// The file of a node begins with `Shared`, and then has what outlasts `execve`. Another size would move
@@ -136,6 +136,7 @@ pub(crate) struct Node {
     /// As in `News`.
     pub(crate) next_stop: u64,
     pub(crate) spare_pages: u64,
+    pub(crate) watched_events: u32,
     pub(crate) logged_denials: LoggedDenials,
     pub(crate) epoll_versions: SetVersions,
 
@@ -197,6 +198,11 @@ impl Process {
 }
 
 impl Node {
+    /// True once any program of the host has watched one of its files with `inotify`.
+    pub(crate) fn has_watches(&self) -> bool {
+        self.watched_events & IN_ALL_EVENTS != 0
+    }
+
     /// Returns the id of a new thread or process.
     pub(crate) fn take_id(&mut self) -> ThreadId {
         self.last_id += 1;

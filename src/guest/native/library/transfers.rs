@@ -12,7 +12,7 @@ use crate::wire::linux::{
     O_ACCMODE, O_APPEND, O_DSYNC, O_NONBLOCK, O_RDONLY, O_SYNC, PIPE_BUF, POLLERR, RWF_APPEND,
     RWF_DSYNC, RWF_HIPRI, RWF_NOWAIT, RWF_SYNC, SEEK_CUR, SEEK_SET,
 };
-use crate::{files, readiness, signal_descriptors, signals};
+use crate::{files, readiness, signal_descriptors, signals, watches};
 
 /// About the time of a real write. Two messages thus never have the same microsecond.
 const TIME_OF_WRITE: u64 = 2 * MICROSECOND;
@@ -24,6 +24,7 @@ pub(crate) fn read(descriptor: i32, buffers: Buffers<'_>, offset: Option<u64>) -
 
     match kind {
         Kind::Random => read_random_bytes(&buffers),
+        Kind::Watches if offset.is_none() => watches::read(descriptor, &buffers),
         _ if offset.is_some() || buffers.len() == 0 => {
             kernel::read_buffers(descriptor, &buffers, offset)
         }
