@@ -8,25 +8,29 @@ use std::rc::Rc;
 use super::netlink;
 use super::options::{self, Options};
 use super::segment::{
-    Body, FREE_PORTS, Segment, choose_local_host, covers, find_route, find_wildcard, is_loopback,
-    is_wildcard,
+    Body, FREE_PORTS, Quote, Segment, choose_local_host, covers, find_route, find_wildcard,
+    is_loopback, is_wildcard,
 };
 use super::socket_index::{Indexed, Key, Keys, SocketIndex};
 use super::socket_table::Row;
 use super::sockets::SocketChanges;
 use crate::guest::wire::events::{READABLE, WRITABLE};
 use crate::guest::wire::linux::{
-    POLLERR, POLLHUP, POLLRDHUP, SO_ERROR, SO_RCVBUF, SO_REUSEADDR, SO_REUSEPORT, TCP_CLOSE,
-    TCP_ESTABLISHED,
+    IP_RECVERR, IPV6_RECVERR, POLLERR, POLLHUP, POLLRDHUP, SO_ERROR, SO_RCVBUF, SO_REUSEADDR,
+    SO_REUSEPORT, TCP_CLOSE, TCP_ESTABLISHED,
 };
 use crate::guest::wire::{
     Arrival, Errno, Protocol, QueuedBytes, Reply, SocketAddress, SocketId, SocketRequest,
-    SocketState,
+    SocketState, ipv6,
 };
 
 const MAX_DATAGRAM_BYTES: usize = 65_507;
 /// Linux charges the buffer about this much for each datagram, beside its bytes.
 const OVERHEAD_BYTES: usize = 768;
+/// A message of ICMP has at most 576 bytes (RFC 1812, 4.3.2.3), or 1,280 for IPv6 (RFC 4443, 2.4).
+/// These remain after its headers and those of the datagram.
+const MAX_QUOTED_BYTES: usize = 520;
+const MAX_QUOTED_BYTES_OF_IPV6: usize = 1_184;
 
 pub(super) struct DatagramSockets {
     address: u32,
@@ -50,6 +54,9 @@ struct DatagramSocket {
     peer: Option<SocketAddress>,
     /// Each datagram with its sender.
     queue: VecDeque<(SocketAddress, Rc<[u8]>)>,
+    /// The queue of errors (`IP_RECVERR`): the start of each datagram, with its closed port.
+    refused: VecDeque<(SocketAddress, Rc<[u8]>)>,
+    /// Of both queues.
     charged_bytes: usize,
     error: Option<Errno>,
     ends_input: bool,
@@ -78,6 +85,7 @@ impl DatagramSockets {
             binding: 0,
             peer: None,
             queue: VecDeque::new(),
+            refused: VecDeque::new(),
             charged_bytes: 0,
             error: None,
             ends_input: false,
@@ -138,7 +146,10 @@ impl DatagramSockets {
             (READABLE, !socket.queue.is_empty()),
             (READABLE | POLLRDHUP, socket.ends_input),
             (POLLHUP, socket.ends_input && socket.ends_output),
-            (POLLERR, socket.error.is_some()),
+            (
+                POLLERR,
+                socket.error.is_some() || !socket.refused.is_empty(),
+            ),
         ];
         let met = conditions.into_iter().filter(|(_, is_met)| *is_met);
 
@@ -194,6 +205,13 @@ impl DatagramSockets {
                 peeks,
                 reply,
             } => reply.with(socket.take(limit, peeks)?),
+            SocketRequest::TakeRefused { limit, reply } => {
+                let arrival = socket.take_refused(limit)?;
+                if socket.error.is_some() {
+                    self.wake(id);
+                }
+                reply.with(arrival)
+            }
             SocketRequest::Shutdown {
                 ends_input,
                 ends_output,
@@ -213,7 +231,12 @@ impl DatagramSockets {
                 value,
                 reply,
             } => {
-                socket.options.set((level, name), value)?;
+                let name = (level, name);
+                socket.options.set(name, value)?;
+
+                if [IP_RECVERR, IPV6_RECVERR].contains(&name) && !socket.options.is_on(name) {
+                    socket.forget_refused();
+                }
                 reply.done()
             }
             SocketRequest::GetOption { level, name, reply } => reply.with(match (level, name) {
@@ -236,18 +259,39 @@ impl DatagramSockets {
                 self.add_to_queue(id, segment.from, Rc::clone(bytes));
                 return Some(id);
             }
-            (Body::Datagram(_), None) => self.transmit(Segment {
-                body: Body::Unreachable,
-                ..segment.create_reset()
-            }),
-            // Only a connected socket learns of the error.
-            (_, Some(id)) if self.get(id).peer.is_some() => {
-                self.get(id).error = Some(Errno::CONNREFUSED);
-                self.wake(id);
+            (Body::Datagram(bytes), None) => {
+                let limit = match segment.to.host {
+                    ipv6::LOOPBACK => MAX_QUOTED_BYTES_OF_IPV6,
+                    _ => MAX_QUOTED_BYTES,
+                };
+                let quote = Quote(bytes[..limit.min(bytes.len())].into());
+
+                self.transmit(Segment {
+                    body: Body::Unreachable(quote),
+                    ..segment.create_reset()
+                });
             }
+            (Body::Unreachable(quote), Some(id)) => self.report_refusal(id, segment.from, quote),
             _ => {}
         }
         None
+    }
+
+    /// Only a socket that is connected, or that has a queue of errors, learns of a closed port.
+    fn report_refusal(&mut self, id: SocketId, port: SocketAddress, Quote(bytes): &Quote) {
+        let socket = self.get(id);
+        let has_queue = socket.options.is_on(match port.host {
+            ipv6::LOOPBACK => IPV6_RECVERR,
+            _ => IP_RECVERR,
+        });
+
+        if has_queue && socket.charge(bytes) {
+            socket.refused.push_back((port, Rc::clone(bytes)));
+        }
+        if has_queue || socket.peer.is_some() {
+            socket.error = Some(Errno::CONNREFUSED);
+            self.wake(id);
+        }
     }
 
     /// A connected socket precedes the others. `SO_REUSEPORT` spreads the senders over the sockets of a
@@ -322,13 +366,11 @@ impl DatagramSockets {
     /// A full buffer drops the datagram.
     fn add_to_queue(&mut self, id: SocketId, sender: SocketAddress, bytes: Rc<[u8]>) {
         let socket = self.get(id);
-        if socket.charged_bytes as u64 > socket.options.number(SO_RCVBUF) {
-            return;
-        }
 
-        socket.charged_bytes += bytes.len() + OVERHEAD_BYTES;
-        socket.queue.push_back((sender, bytes));
-        self.wake(id);
+        if socket.charge(&bytes) {
+            socket.queue.push_back((sender, bytes));
+            self.wake(id);
+        }
     }
 
     fn bind_if_needed(&mut self, id: SocketId) -> Result<(), Errno> {
@@ -420,5 +462,33 @@ impl DatagramSocket {
             self.queue.pop_front();
         }
         Ok(arrival)
+    }
+
+    /// The error of the socket is that of the next entry.
+    fn take_refused(&mut self, limit: usize) -> Result<Arrival, Errno> {
+        let (port, bytes) = self.refused.pop_front().ok_or(Errno::AGAIN)?;
+        self.charged_bytes -= bytes.len() + OVERHEAD_BYTES;
+        self.error = self.refused.front().map(|_| Errno::CONNREFUSED);
+
+        Ok(Arrival {
+            bytes: bytes[..limit.min(bytes.len())].to_vec(),
+            whole_size: bytes.len(),
+            sender: port,
+        })
+    }
+
+    fn forget_refused(&mut self) {
+        for (_, bytes) in self.refused.drain(..) {
+            self.charged_bytes -= bytes.len() + OVERHEAD_BYTES;
+        }
+    }
+
+    /// Returns false if the receive buffer is full.
+    fn charge(&mut self, bytes: &[u8]) -> bool {
+        let has_room = self.charged_bytes as u64 <= self.options.number(SO_RCVBUF);
+        if has_room {
+            self.charged_bytes += bytes.len() + OVERHEAD_BYTES;
+        }
+        has_room
     }
 }

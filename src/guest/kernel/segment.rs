@@ -1,6 +1,7 @@
 //! The messages of TCP and UDP, and the addresses of hosts.
 
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::net::Ipv4Addr;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -40,7 +41,16 @@ pub(super) enum Body {
     Reset,
     Datagram(Rc<[u8]>),
     /// The message of ICMP that answers a datagram for a closed port.
-    Unreachable,
+    Unreachable(Quote),
+}
+
+/// The start of the datagram that a message of ICMP answers.
+#[derive(Clone)]
+pub(super) struct Quote(pub(super) Rc<[u8]>);
+
+/// The digest has these bytes from the datagram.
+impl Hash for Quote {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 /// Offsets count the bytes of one direction from 0. The end of the stream takes one offset.
@@ -205,7 +215,7 @@ impl Segment {
             Body::Stream(_) => "ack",
             Body::Reset => "reset",
             Body::Datagram(_) => "datagram",
-            Body::Unreachable => "unreachable",
+            Body::Unreachable(_) => "unreachable",
         }
     }
 

@@ -256,6 +256,7 @@ impl Sockets {
                 };
                 reply.with(local.unwrap_or(unbound))
             }
+            SocketRequest::TakeRefused { .. } => return Err(Errno::AGAIN),
             SocketRequest::Disconnect { .. } => return Err(Errno::AFNOSUPPORT),
             SocketRequest::SendBytes { bytes, reply, .. } => reply.with(socket.send(&bytes)?),
             SocketRequest::Receive {
@@ -371,7 +372,7 @@ impl Sockets {
     }
 
     pub(in crate::guest) fn receive(&mut self, segment: Segment, now: SimTime) {
-        if matches!(segment.body, Body::Datagram(_) | Body::Unreachable) {
+        if matches!(segment.body, Body::Datagram(_) | Body::Unreachable(_)) {
             return self.serving.extend(self.datagrams.receive(&segment));
         }
 

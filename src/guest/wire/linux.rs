@@ -172,6 +172,7 @@ pub(crate) const MSG_CTRUNC: u32 = 8;
 pub(crate) const MSG_TRUNC: usize = 0x20;
 pub(crate) const MSG_DONTWAIT: usize = 0x40;
 pub(crate) const MSG_WAITALL: usize = 0x100;
+pub(crate) const MSG_ERRQUEUE: usize = 0x2000;
 pub(crate) const MSG_NOSIGNAL: usize = 0x4000;
 pub(crate) const MSG_MORE: usize = 0x8000;
 pub(crate) const MSG_WAITFORONE: usize = 0x1_0000;
@@ -218,6 +219,14 @@ pub(crate) const IPV6_RECVPKTINFO: OptionName = (SOL_IPV6, 49);
 pub(crate) const IPV6_PKTINFO: OptionName = (SOL_IPV6, 50);
 pub(crate) const IPV6_RECVHOPLIMIT: OptionName = (SOL_IPV6, 51);
 pub(crate) const IPV6_RECVTCLASS: OptionName = (SOL_IPV6, 66);
+
+// Errors of IP (`linux/errqueue.h`, `netinet/ip_icmp.h`, `netinet/icmp6.h`).
+pub(crate) const SO_EE_ORIGIN_ICMP: u8 = 2;
+pub(crate) const SO_EE_ORIGIN_ICMP6: u8 = 3;
+pub(crate) const ICMP_DEST_UNREACH: u8 = 3;
+pub(crate) const ICMP_PORT_UNREACH: u8 = 3;
+pub(crate) const ICMP6_DST_UNREACH: u8 = 1;
+pub(crate) const ICMP6_DST_UNREACH_NOPORT: u8 = 4;
 
 // Options of TCP (`man 7 tcp`).
 pub(crate) const TCP_NODELAY: OptionName = (SOL_TCP, 1);

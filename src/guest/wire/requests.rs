@@ -115,6 +115,8 @@ declare_requests! {
         /// Returns the number of accepted bytes.
         SendBytes { bytes: Vec<u8>, receiver: Option<SocketAddress> } -> usize,
         Receive { limit: usize, peeks: bool } -> Arrival,
+        /// Returns the start of a datagram that a closed port has refused. That port is the sender.
+        TakeRefused { limit: usize } -> Arrival,
         Shutdown { ends_input: bool, ends_output: bool } -> (),
         /// A value has the layout of `setsockopt`.
         SetOption { level: u32, name: u32, value: Vec<u8> } -> (),

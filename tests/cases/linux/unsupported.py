@@ -5,13 +5,12 @@ import contextlib
 import resource
 import socket
 
-IP_RECVERR, IP_RECVTTL = 11, 12
+IP_RECVTTL = 12
 
 resource.setrlimit(resource.RLIMIT_FSIZE, (1_000, 1_000))
 resource.setrlimit(resource.RLIMIT_NOFILE, (20, 20))
 
 udp = socket.socket(type=socket.SOCK_DGRAM)
-udp.setsockopt(socket.IPPROTO_IP, IP_RECVERR, 1)
 with contextlib.suppress(OSError):
     udp.setsockopt(socket.IPPROTO_IP, IP_RECVTTL, 1)
 with contextlib.suppress(OSError):

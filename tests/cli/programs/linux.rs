@@ -254,6 +254,15 @@ fn inotify_reports_the_changes_of_another_command_at_once() {
 }
 
 #[test]
+fn queue_of_errors_is_that_of_the_real_kernel() {
+    let Some(folder) = open_cases() else { return };
+
+    let has_ipv6 = std::net::UdpSocket::bind("[::1]:0").is_ok();
+    let family = if has_ipv6 { "ipv6" } else { "ipv4" };
+    compare_with_kernel(&folder, "error-queue.py", &[family]);
+}
+
+#[test]
 fn log_names_what_the_host_lacks() {
     let Some(folder) = open_cases() else { return };
     write_scenario(&folder, "unsupported.py", "");
@@ -263,7 +272,6 @@ fn log_names_what_the_host_lacks() {
     for attempt in [
         "size of its files",
         "open files",
-        "queue of errors",
         "control messages",
         "MSG_MORE",
     ] {

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::net::Ipv4Addr;
 
 use super::{Direction, Outgoing, addresses, read_family};
-use crate::denials::{deny, log_failure};
+use crate::denials::deny;
 use crate::descriptors::Kind;
 use crate::kernel::{self, Errno, Received, Result};
 use crate::link;
@@ -15,14 +15,16 @@ use crate::pointer::Buffers;
 use crate::state::{Process, with};
 use crate::wire::events::WRITABLE;
 use crate::wire::linux::{
-    AF_INET, AF_UNSPEC, IP_PKTINFO, IP_RECVERR, IP_RECVORIGDSTADDR, IP_RECVTOS, IP_RECVTTL,
+    AF_INET, AF_UNSPEC, ICMP_DEST_UNREACH, ICMP_PORT_UNREACH, ICMP6_DST_UNREACH,
+    ICMP6_DST_UNREACH_NOPORT, IP_PKTINFO, IP_RECVERR, IP_RECVORIGDSTADDR, IP_RECVTOS, IP_RECVTTL,
     IPV6_PKTINFO, IPV6_RECVERR, IPV6_RECVHOPLIMIT, IPV6_RECVPKTINFO, IPV6_RECVTCLASS, MSG_CTRUNC,
-    MSG_MORE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, OptionName, POLLERR, SHUT_RD, SHUT_RDWR, SHUT_WR,
-    SO_RCVLOWAT, SO_TIMESTAMP, SO_TIMESTAMPING, SO_TIMESTAMPNS, SOCK_STREAM,
+    MSG_ERRQUEUE, MSG_MORE, MSG_PEEK, MSG_TRUNC, MSG_WAITALL, OptionName, POLLERR, SHUT_RD,
+    SHUT_RDWR, SHUT_WR, SO_EE_ORIGIN_ICMP, SO_EE_ORIGIN_ICMP6, SO_RCVLOWAT, SO_TIMESTAMP,
+    SO_TIMESTAMPING, SO_TIMESTAMPNS, SOCK_STREAM,
 };
 use crate::wire::{
-    self, Accepted, Protocol, QueuedBytes, SocketAddress, SocketId, SocketRequest, TypedRequest,
-    ipv6, requests,
+    self, Accepted, Arrival, Protocol, QueuedBytes, SocketAddress, SocketId, SocketRequest,
+    TypedRequest, ipv6, requests,
 };
 
 /// A program that offers far more than fits would otherwise copy it all in each call.
@@ -69,6 +71,13 @@ fn create_descriptor(flags: usize, open: impl FnOnce(u64) -> Result<SocketId>) -
 
     with(|process| process.add_descriptor(descriptor, Kind::Socket(socket)));
     Ok(descriptor)
+}
+
+fn append_control_message(control: &mut Vec<u8>, (level, kind): OptionName, body: &[u8]) {
+    control.extend((16 + body.len()).to_le_bytes());
+    control.extend([level, kind].map(u32::to_le_bytes).as_flattened());
+    control.extend(body);
+    control.resize(control.len().next_multiple_of(8), 0);
 }
 
 impl NetworkSocket {
@@ -185,10 +194,6 @@ impl NetworkSocket {
                     Errno::NOPROTOOPT,
                 );
             }
-            // The C library could ask no name server after an error.
-            IP_RECVERR | IPV6_RECVERR => {
-                log_failure(format_args!("to get a queue of errors of a socket"))
-            }
             _ => {}
         }
 
@@ -210,6 +215,9 @@ impl NetworkSocket {
         max_control_bytes: usize,
         flags: usize,
     ) -> Result<Received> {
+        if flags & MSG_ERRQUEUE != 0 && self.protocol != Protocol::Netlink {
+            return self.receive_error(buffers, max_control_bytes);
+        }
         if self.protocol != Protocol::Tcp {
             return self.receive_datagram(buffers, max_control_bytes, flags);
         }
@@ -258,35 +266,73 @@ impl NetworkSocket {
         };
         with(Process::count_progress);
 
-        let whole_size = arrival.whole_size;
-        let size = buffers.scatter(&arrival.bytes)?;
-
         let mut control = Vec::new();
         if self.protocol == Protocol::Udp && max_control_bytes > 0 {
             control = self.describe_arrival(arrival.sender);
         }
 
-        let truncations = [
-            (size < whole_size, MSG_TRUNC as u32),
-            (control.len() > max_control_bytes, MSG_CTRUNC),
-        ];
-        if control.len() > max_control_bytes {
-            control.clear();
+        let mut received = self.deliver(&arrival, buffers, control, max_control_bytes)?;
+        if flags & MSG_TRUNC != 0 {
+            received.size = arrival.whole_size;
         }
+        Ok(received)
+    }
 
-        Ok(Received {
-            size: if flags & MSG_TRUNC == 0 {
-                size
-            } else {
-                whole_size
-            },
+    /// Reads the queue of errors (`IP_RECVERR` in `man 7 ip`), and never waits.
+    fn receive_error(self, buffers: &Buffers<'_>, max_control_bytes: usize) -> Result<Received> {
+        let limit = buffers.len();
+        let arrival = request(self.id, requests::TakeRefused { limit })?;
+
+        let host = arrival.sender.host;
+        let cause = match host {
+            ipv6::LOOPBACK => [
+                SO_EE_ORIGIN_ICMP6,
+                ICMP6_DST_UNREACH,
+                ICMP6_DST_UNREACH_NOPORT,
+            ],
+            _ => [SO_EE_ORIGIN_ICMP, ICMP_DEST_UNREACH, ICMP_PORT_UNREACH],
+        };
+
+        // The host that has answered follows `struct sock_extended_err`.
+        let error = u32::from(Errno::CONNREFUSED.0).to_le_bytes();
+        let offender = self.encode_address(SocketAddress { host, port: 0 });
+        let body = [&error[..], &cause, &[0; 9], &offender].concat();
+
+        let mut control = Vec::new();
+        let name = if self.is_ipv6 {
+            IPV6_RECVERR
+        } else {
+            IP_RECVERR
+        };
+        append_control_message(&mut control, name, &body);
+
+        let mut received = self.deliver(&arrival, buffers, control, max_control_bytes)?;
+        received.flags |= MSG_ERRQUEUE as u32;
+        Ok(received)
+    }
+
+    fn deliver(
+        self,
+        arrival: &Arrival,
+        buffers: &Buffers<'_>,
+        control: Vec<u8>,
+        max_control_bytes: usize,
+    ) -> Result<Received> {
+        let mut received = Received {
+            size: buffers.scatter(&arrival.bytes)?,
             sender: self.encode_address(arrival.sender),
             control,
-            flags: truncations
-                .map(|(is_cut, flag)| u32::from(is_cut) * flag)
-                .iter()
-                .sum(),
-        })
+            flags: 0,
+        };
+
+        if received.size < arrival.whole_size {
+            received.flags |= MSG_TRUNC as u32;
+        }
+        if received.control.len() > max_control_bytes {
+            received.control.clear();
+            received.flags |= MSG_CTRUNC;
+        }
+        Ok(received)
     }
 
     /// Returns the control messages of `IP_PKTINFO` and `IPV6_RECVPKTINFO` (`man 7 ip`, `man 7 ipv6`), with
@@ -304,12 +350,7 @@ impl NetworkSocket {
                 .is_ok_and(|value| value.iter().any(|byte| *byte != 0))
         };
         let mut control = Vec::new();
-        let mut add = |(level, kind): OptionName, body: &[u8]| {
-            control.extend((16 + body.len()).to_le_bytes());
-            control.extend([level, kind].map(u32::to_le_bytes).as_flattened());
-            control.extend(body);
-            control.resize(control.len().next_multiple_of(8), 0);
-        };
+        let mut add = |name, body: &[u8]| append_control_message(&mut control, name, body);
 
         let index = interface.to_le_bytes();
         if self.is_ipv6 && is_on(IPV6_RECVPKTINFO) {
