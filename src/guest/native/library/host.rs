@@ -64,6 +64,8 @@ pub(crate) fn sysinfo(target: Pointer<'_, SystemInformation>) -> Result {
 }
 
 pub(crate) fn getcpu(processor: Pointer<'_, u32>, node: Pointer<'_, u32>) -> Result {
+    with(|process| process.running_thread().spin.on_processor_query());
+
     processor.write_optional(0);
     node.write_optional(0);
     Ok(0)

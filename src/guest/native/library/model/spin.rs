@@ -19,6 +19,9 @@ const SLOW_READINGS: u32 = 256;
 const TIME_OF_SLOW_READING: u64 = 1_024;
 /// About the time of a real reading, in nanoseconds.
 const TIME_OF_FAST_READING: u64 = 25;
+/// So many calls of `getcpu` without any poll between them are such a measurement. .NET makes it
+/// during its start, when the slow readings can be over.
+const MEASURED_QUERIES: u32 = 1 << 16;
 
 /// A system call with the computation before it. Measured on Linux as processor time per call: 0.4 µs for
 /// `dd bs=1`, 1.4 µs for `find`, 12 µs for a shell script, and 23 µs for the boot of Erlang.
@@ -46,11 +49,14 @@ pub(crate) struct SpinDetector {
     next_sleep: Option<u64>,
     /// The further calls for which the thread has already slept.
     paid_calls: u32,
+    /// The calls of `getcpu` since the last poll.
+    processor_queries: u32,
 }
 
 impl SpinDetector {
     /// Returns the time for which the thread must now sleep.
     pub(crate) fn count(&mut self, poll: Poll) -> Option<u64> {
+        self.processor_queries = 0;
         self.weight += poll as u32;
         let next_limit = NEXT_LIMIT + self.sleeps * Poll::ClockReading as u32;
         let limit = self.next_sleep.map_or(FIRST_LIMIT, |_| next_limit);
@@ -73,6 +79,16 @@ impl SpinDetector {
                 TIME_OF_SLOW_READING
             }
             _ => TIME_OF_FAST_READING,
+        }
+    }
+
+    /// A thread that measures the speed of `getcpu` gets slow readings again.
+    pub(crate) fn on_processor_query(&mut self) {
+        self.processor_queries = self.processor_queries.saturating_add(1);
+
+        if self.processor_queries == MEASURED_QUERIES {
+            self.weight = 0;
+            self.next_sleep = None;
         }
     }
 
@@ -279,6 +295,24 @@ mod tests {
     fn spin(detector: &mut SpinDetector, poll: Poll) -> (u32, u64) {
         let sleep = (1..).find_map(|count| Some((count, detector.count(poll)? / MILLISECOND)));
         sleep.unwrap()
+    }
+
+    #[test]
+    fn measurement_of_getcpu_ends_also_after_a_spin() {
+        let mut detector = SpinDetector::default();
+        spin(&mut detector, Poll::Lock);
+
+        // The loop of .NET doubles its length until it takes more than a microsecond.
+        let length = (4..20).map(|power| 1 << power).find(|length| {
+            detector.count(Poll::ClockReading);
+            for _ in 0..*length {
+                detector.on_processor_query();
+            }
+
+            detector.count(Poll::ClockReading);
+            detector.find_time_of_reading() > MICROSECOND
+        });
+        assert_eq!(length, Some(MEASURED_QUERIES));
     }
 
     #[test]
