@@ -144,7 +144,9 @@ fn declare_effects_of_disks_and_clocks(effects: &mut Effects<'_>) {
     let clock = &scenario.clock;
 
     effects.require_crash(["disk.torn", "disk.bit_rot"]);
+    // The writes of real servers wait for a call that syncs them.
     let has_unsynced_writes = !scenario.disk.sync.is_zero()
+        || scenario.protocol == "servers"
         || scenario.swarm.is_some()
         || effects.may_inject(&["stall_disk", "slow_disk", "lying_disk"]);
     effects.require(
