@@ -77,7 +77,7 @@ class Process:
             case ["write", _, offset, letter, count, *way]:
                 self.write(path, int(offset), letter.encode() * int(count), "".join(way))
             case ["truncate", _, size]:
-                os.ftruncate(self.open(path), int(size))
+                self.truncate(path, int(size))
             case ["allocate", _, offset, count, *keeps]:
                 mode = FALLOC_FL_KEEP_SIZE if keeps else 0
                 call(libc.fallocate(self.open(path), mode, *to_longs(offset, count)))
@@ -119,6 +119,14 @@ class Process:
         with mmap.mmap(-1, len(data)) as aligned:
             aligned.write(data)
             os.pwrite(descriptor, aligned, offset)
+
+    def truncate(self, path: Path, size: int) -> None:
+        descriptor = self.open(path)
+        os.ftruncate(descriptor, size)
+
+        # Linux clears the rest of the last page.
+        if size % PAGE:
+            self.written_pages[os.fstat(descriptor).st_ino, size - size % PAGE] = descriptor
 
     def sync_mapping(self, path: Path, offset: int, count: int) -> None:
         # Python maps nothing behind the end of a file.

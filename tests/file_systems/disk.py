@@ -75,7 +75,7 @@ class Disk:
     def __init__(self, kind: str, work: Path, stack: ExitStack, mebibytes: int = 0) -> None:
         command, min_mebibytes = FILE_SYSTEMS[kind]
         self.kind = kind
-        self.folder, self.log, self.slow = work / "mounted", work / "log", work / "slow"
+        self.folder, self.log, self.stall = work / "mounted", work / "log", work / "stall"
         recorded, crashed, fuse = work / "recorded", work / "crashed", work / "fuse"
 
         self.folder.mkdir()
@@ -85,10 +85,13 @@ class Disk:
             file.touch()
             os.truncate(file, max(mebibytes, min_mebibytes) << 20)
 
-        subprocess.run([*command.split(), recorded], check=True, stdout=subprocess.DEVNULL)
-        self.empty = read_image(recorded)
+        self.empty = make_file_system(command, recorded)
+        # With this feature, ext4 has only small folios (`ext4_should_enable_large_folio`), as before Linux 6.16.
+        self.empty_with_small_folios = (
+            make_file_system(f"{command} -F -O verity", recorded) if kind == "ext4" else self.empty
+        )
 
-        start_recorder(recorded, self.log, self.slow, fuse, stack)
+        start_recorder(recorded, self.log, self.stall, fuse, stack)
         self.recorded = Device(fuse / "disk", recorded, stack)
         self.crashed = Device(crashed, crashed, stack)
 
@@ -98,7 +101,7 @@ class Disk:
         os.truncate(self.log, 0)
         with self.mount(self.recorded, image):
             yield self.folder
-            self.slow.unlink(missing_ok=True)
+            self.stall.unlink(missing_ok=True)
 
     @contextmanager
     def recover(self, image: Image) -> Iterator[Path]:
@@ -156,8 +159,8 @@ def isolate_mounts() -> None:
     call(libc.mount(None, b"/", None, MS_REC | MS_PRIVATE, None))
 
 
-def start_recorder(image: Path, log: Path, slow: Path, folder: Path, stack: ExitStack) -> None:
-    process = multiprocessing.Process(target=serve, args=(image, log, slow, folder))
+def start_recorder(image: Path, log: Path, stall: Path, folder: Path, stack: ExitStack) -> None:
+    process = multiprocessing.Process(target=serve, args=(image, log, stall, folder))
     process.start()
     stack.callback(process.join)
     stack.callback(libc.umount2, bytes(folder), MNT_DETACH)
@@ -187,7 +190,9 @@ def attach_loop_device(file: Path) -> tuple[int, Path]:
                     raise
 
 
-def read_image(file: Path) -> Image:
+def make_file_system(command: str, file: Path) -> Image:
+    subprocess.run([*command.split(), file], check=True, stdout=subprocess.DEVNULL)
+
     with open(file, "rb") as source:
         blocks = enumerate(iter(lambda: source.read(BLOCK_BYTES), b""))
         zeros = bytes(BLOCK_BYTES)

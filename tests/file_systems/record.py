@@ -3,19 +3,23 @@
 
 import argparse
 import random
+import re
 import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, field
-from itertools import pairwise
+from functools import cache
 from pathlib import Path
 
+from background import Background, Planner
 from calls import PAGE, Journal, Process, describe_state, split_calls, write_out
 from disk import FILE_SYSTEMS, Disk, Image, isolate_mounts
 from programs import draw_program
 
 SUBSETS_PER_FLUSH = 4
+# More known states than these do not prolong a search.
+MAX_WEIGHT = 12
 
 
 @dataclass
@@ -25,71 +29,30 @@ class States:
     during: set[str] = field(default_factory=set)
 
 
-class Background:
-    """What Linux does by itself in one execution of a program."""
-
-    def __init__(self, draws: random.Random, calls: int) -> None:
-        self.draws = draws
-        self.calls = calls
-        # The journal is committed after the call with this number. There is no call 0.
-        self.commit = draws.randint(0, calls)
-        # Linux writes a large folio as a whole. It has small ones when memory is fragmented.
-        self.has_small_folios = draws.random() < 0.9
-        self.is_disk_slow = draws.random() < 0.7
-        # The numbers of the calls after which each page is written.
-        self.plans: dict[tuple[int, int], set[int]] = {}
-
-    def plan_page(self, first_call: int) -> set[int]:
-        before_commit = range(first_call, self.commit + 1)
-        after_commit = range(max(first_call, self.commit + 1), self.calls + 1)
-
-        plan = set()
-        for calls, chance in ((before_commit, 0.5), (after_commit, 0.3)):
-            if calls and self.draws.random() < chance:
-                plan.add(self.draws.choice(calls))
-        return plan
-
-    def follow(self, call: int, process: Process, journal: Journal) -> None:
-        pages = process.written_pages.items()
-
-        for page, descriptor in pages:
-            if call in self.plans.setdefault(page, self.plan_page(call)):
-                write_out(descriptor, page[1], PAGE, waits=True)
-
-        if call == self.commit:
-            for (_, offset), descriptor in pages:
-                if self.is_disk_slow and self.draws.random() < 0.6:
-                    write_out(descriptor, offset, PAGE, waits=False)
-            journal.commit()
-
-    def split(self, words: list[str]) -> list[list[str]]:
-        """Turns a plain write into one for each page."""
-        if not self.has_small_folios or words[0] != "write" or words[5:] not in ([], ["append"]):
-            return [words]
-
-        start, end = int(words[2]), int(words[2]) + int(words[4])
-        bounds = [start, *range(start - start % PAGE + PAGE, end, PAGE), end]
-        return [
-            ["write", words[1], str(low), words[3], str(high - low), *words[5:]]
-            for low, high in pairwise(bounds)
-        ]
+@dataclass
+class Execution:
+    # The positions of the log before and after the last call, and at the latest cut.
+    began: int = 0
+    returned: int = 0
+    end: int = 0
+    # The number of the call that has first written each page.
+    first_calls: list[int] = field(default_factory=list)
 
 
-def prepare(disk: Disk, calls: list[list[str]]) -> Image:
-    with disk.record(disk.empty) as mounted, ExitStack() as stack:
+def prepare(disk: Disk, empty: Image, calls: list[list[str]]) -> Image:
+    with disk.record(empty) as mounted, ExitStack() as stack:
         Journal(mounted, stack)
         (mounted / "files").mkdir()
 
         process = Process(mounted / "files", stack)
         for words in calls:
             process.execute(words)
-    return disk.replay(disk.empty)
+    return disk.replay(empty)
 
 
-def execute(
-    disk: Disk, image: Image, calls: list[list[str]], background: Background
-) -> tuple[int, int, int]:
-    """Returns the positions of the log before and after the last call, and at the latest cut."""
+def execute(disk: Disk, image: Image, calls: list[list[str]], background: Background) -> Execution:
+    execution = Execution()
+
     with disk.record(image) as mounted, ExitStack() as stack:
         journal = Journal(mounted, stack)
         process = Process(mounted / "files", stack)
@@ -98,43 +61,92 @@ def execute(
         for path in (mounted / "files").rglob("*"):
             path.stat()
         journal.commit()
-        if background.is_disk_slow:
-            disk.slow.touch()
 
         for number, words in enumerate(calls, start=1):
-            began = disk.tell()
+            background.precede(number, disk)
+            execution.began = disk.tell()
             for piece in background.split(words):
                 process.execute(piece)
-            returned = disk.tell()
-            background.follow(number, process, journal)
+            execution.returned = disk.tell()
+
+            new_pages = len(process.written_pages) - len(execution.first_calls)
+            execution.first_calls += [number] * new_pages
+            background.follow(number, disk, process, journal)
 
         for (_, offset), descriptor in process.written_pages.items():
             write_out(descriptor, offset, PAGE, waits=True)
-        return began, returned, disk.tell()
+        execution.end = disk.tell()
+    return execution
 
 
-def record_states(disk: Disk, program: str, patience: int) -> States:
-    """Executes the program until it shows no new state for `patience` executions for each known one."""
+def record_states(disk: Disk, program: str, wanted: set[str], patience: int) -> States:
+    """Executes the program until it shows no new state for `patience` executions for each known one.
+
+    If some states are `wanted`, it varies the backgrounds that came nearest, until it has them all.
+    """
     preparation, calls = (split_calls(part) for part in program.split("|"))
-    image = prepare(disk, preparation)
+    with_large_folios = prepare(disk, disk.empty, preparation)
+    with_small_folios = prepare(disk, disk.empty_with_small_folios, preparation)
     draws = random.Random(f"{program} {patience}")
     states = States()
-    known: dict[int, str] = {}
+    # The backgrounds that have led to each state.
+    causes: dict[str, list[Background]] = {}
+    background = Background(frozenset(), has_small_folios=True)
 
     fruitless = 0
-    while fruitless < patience * (1 + len(states.after)):
+    while fruitless < patience * min(1 + len(states.after), MAX_WEIGHT):
         count = len(states.after)
-        began, returned, end = execute(disk, image, calls, Background(draws, len(calls)))
+        image = with_small_folios if background.has_small_folios else with_large_folios
+        execution = execute(disk, image, calls, background)
 
-        for cut in list(disk.list_cuts(image, began, end, SUBSETS_PER_FLUSH, draws)):
-            key = hash(frozenset(cut.image.items()))
-            if key not in known:
-                with disk.recover(cut.image) as mounted:
-                    known[key] = describe_state(mounted / "files")
-
-            (states.after if cut.latest >= returned else states.during).add(known[key])
+        for state, has_returned in list_states(disk, image, execution, draws):
+            (states.after if has_returned else states.during).add(state)
+            causes.setdefault(state, []).append(background)
         fruitless = fruitless + 1 if len(states.after) == count else 0
+
+        planner = Planner(draws, len(calls), execution.first_calls)
+        background = planner.draw()
+
+        if wanted and wanted <= states.after:
+            break
+        if wanted and draws.random() < 0.75:
+            goal = draws.choice(sorted(wanted - states.after))
+            nearest = min(
+                sorted(causes), key=lambda one: measure_gap(one, goal) + 2 * draws.random()
+            )
+            background = planner.change(draws.choice(causes[nearest]))
     return states
+
+
+def list_states(
+    disk: Disk, image: Image, execution: Execution, draws: random.Random
+) -> Iterator[tuple[str, bool]]:
+    """Yields the state of each cut, and whether the last call can have returned by then."""
+    cuts = disk.list_cuts(image, execution.began, execution.end, SUBSETS_PER_FLUSH, draws)
+    known: dict[frozenset[tuple[int, bytes]], str] = {}
+
+    for cut in list(cuts):
+        key = frozenset(cut.image.items())
+        if key not in known:
+            with disk.recover(cut.image) as mounted:
+                known[key] = describe_state(mounted / "files")
+        yield known[key], cut.latest >= execution.returned
+
+
+def measure_gap(state: str, other: str) -> int:
+    """Counts the names and pages in which two states differ."""
+    return len({place for place, _ in split_state(state) ^ split_state(other)})
+
+
+@cache
+def split_state(state: str) -> set[tuple[str, str]]:
+    parts = set()
+
+    for name, _, runs in (file.partition("=") for file in state.split()):
+        text = "".join(byte * int(count) for count, byte in re.findall(r"(\d+)(\D)", runs))
+        parts.add((name, ""))
+        parts.update((f"{name} {at}", text[at : at + PAGE]) for at in range(0, len(text), PAGE))
+    return parts
 
 
 def read_programs(arguments: list[str]) -> Iterator[str]:
@@ -157,8 +169,9 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir="/dev/shm") as work, ExitStack() as stack:
         disk = Disk(arguments.file_system, Path(work), stack)
 
-        for program in read_programs(arguments.programs):
-            states = record_states(disk, program, arguments.patience)
+        for line in read_programs(arguments.programs):
+            program, *wanted = line.split(" -> ")
+            states = record_states(disk, program, set(wanted), arguments.patience)
             print(program)
             for state in sorted(states.after):
                 print(f"  after {state}")

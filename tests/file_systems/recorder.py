@@ -8,6 +8,7 @@ import stat
 import struct
 import time
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,7 @@ BLOCK_BYTES = 4096
 # The offset and the size of a write, which its bytes follow. A flush has no bytes.
 HEADER = struct.Struct("<QQ")
 # Long enough for a commit of the journal to begin while a write is on its way.
-SECONDS_OF_SLOW_WRITE = 0.002
+SECONDS_OF_STALL = 0.015
 
 
 @dataclass(frozen=True)
@@ -34,10 +35,10 @@ class Event:
 class Recorder(fusepy.Operations):  # type: ignore[misc]
     use_ns = True
 
-    def __init__(self, image: Path, log: Path, slow: Path) -> None:
+    def __init__(self, image: Path, log: Path, stall: Path) -> None:
         self.image = os.open(image, os.O_RDWR)
         self.log = os.open(log, os.O_WRONLY | os.O_APPEND)
-        self.slow = slow
+        self.stall = stall
 
     def getattr(self, path: str, _handle: int | None = None) -> dict[str, Any]:
         if path == "/":
@@ -50,8 +51,9 @@ class Recorder(fusepy.Operations):  # type: ignore[misc]
         return os.pread(self.image, size, offset)
 
     def write(self, _path: str, data: bytes, offset: int, _handle: int) -> int:
-        if self.slow.exists():
-            time.sleep(SECONDS_OF_SLOW_WRITE)
+        with suppress(FileNotFoundError):
+            self.stall.unlink()
+            time.sleep(SECONDS_OF_STALL)
 
         os.write(self.log, HEADER.pack(offset, len(data)) + data)
         return os.pwrite(self.image, data, offset)
@@ -60,12 +62,15 @@ class Recorder(fusepy.Operations):  # type: ignore[misc]
         os.write(self.log, HEADER.pack(0, 0))
 
 
-def serve(image: Path, log: Path, slow: Path, folder: Path) -> None:
-    """Returns when `folder` is unmounted. Writes are slow as long as the file `slow` exists."""
-    recorder = Recorder(image, log, slow)
-    fusepy.FUSE(
-        recorder, str(folder), foreground=True, nothreads=True, direct_io=True, big_writes=True
-    )
+def serve(image: Path, log: Path, stall: Path, folder: Path) -> None:
+    """Returns when `folder` is unmounted. A write that finds the file `stall` removes it, and waits."""
+    recorder = Recorder(image, log, stall)
+
+    # An unmount can abort the connection. libfuse has printed any other cause.
+    with suppress(RuntimeError):
+        fusepy.FUSE(
+            recorder, str(folder), foreground=True, nothreads=True, direct_io=True, big_writes=True
+        )
 
 
 def read_events(log: bytes) -> Iterator[Event]:
