@@ -17,7 +17,8 @@ use super::kernel::{
 use super::servers::{CommandLine, HostSettings};
 use super::wire::linux::SIGTERM;
 use super::{
-    End, FileDamage, Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig, Turn,
+    End, FileDamage, Guest, GuestFailure, Input, Inspection, MIN_SLEEP, Output, ServerConfig,
+    Tolerance, Turn,
 };
 use crate::base::{Address, Draw, NodeId, Probability, SimDuration, SimTime};
 
@@ -115,6 +116,7 @@ impl Host {
             kind: config.file_system,
             capacity: config.disk_bytes,
             torn,
+            tears_sectors: config.has_tolerance(Tolerance::TornBytes),
         };
 
         let mut kernel = Kernel::new()?;

@@ -47,9 +47,11 @@ settings! {
         /// exit.
         pub(crate) removals: Vec<String> = Vec::new(), KeyKind::Texts;
         /// The further faults that swarm testing injects since edition 2, because the servers
-        /// promise to survive them: `disk-errors`, `lost-disks`, `torn-sectors`, `flipped-bits`,
-        /// `truncated-files`, `misplaced-blocks`, `clock-faults` and `killed-children`. The fault
-        /// `bit_rot` causes one of the three kinds of damage in this list, by default a flipped bit.
+        /// promise to survive them: `disk-errors`, `lost-disks`, `torn-sectors`, `torn-bytes`,
+        /// `flipped-bits`, `truncated-files`, `misplaced-blocks`, `clock-faults` and
+        /// `killed-children`. With `torn-bytes`, `disk.torn` also tears a write within a sector. The
+        /// fault `bit_rot` causes one of the three kinds of damage in this list, by default a flipped
+        /// bit.
         pub(crate) tolerates: Vec<String> = Vec::new(), KeyKind::Texts;
         /// Path of a server that is not installed, relative to the folder of the scenario. A command
         /// names it as `{{ bin }}`.
@@ -99,6 +101,8 @@ choices! {
         LostDisks = "lost-disks",
         /// A crash tears a page.
         TornSectors = "torn-sectors",
+        /// A crash tears a page, and also its sectors.
+        TornBytes = "torn-bytes",
         /// A bit of a synced file flips.
         FlippedBits = "flipped-bits",
         /// A synced file loses its end.
@@ -118,7 +122,7 @@ impl Tolerance {
         match self {
             Tolerance::DiskErrors => &["fail_sync", "full_disk"],
             Tolerance::LostDisks => &["replace"],
-            Tolerance::TornSectors => &["torn"],
+            Tolerance::TornSectors | Tolerance::TornBytes => &["torn"],
             Tolerance::FlippedBits | Tolerance::TruncatedFiles | Tolerance::MisplacedBlocks => {
                 &["bit_rot"]
             }

@@ -63,8 +63,12 @@ impl FileSystem {
             self.flush_cache(last);
         }
 
-        let start = self.start_of_run;
         let is_ext4 = self.is_ext4();
+        if !is_ext4 {
+            self.draw_later_steps(draws);
+        }
+
+        let start = self.start_of_run;
         let mut losses = Vec::new();
         for Change { at, what: step, .. } in self.journal.drain(..) {
             let what = step.description;
@@ -104,8 +108,9 @@ impl FileSystem {
                 flushed: self.flushed,
                 settled: SimTime::ZERO + self.now.since(SimTime::ZERO + MAX_AGE_OF_JOURNAL),
                 unit,
+                tears_units: unit == SECTOR_BYTES && self.rules.tears_sectors,
                 writeback,
-                orders_truncations: is_ext4,
+                is_ext4,
             };
             losses.extend(file.crash(cut, start, draws));
         }

@@ -8,9 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::content::{PAGE_BYTES, find_pages};
 use super::edits::{ALL_PAGES, Piece};
-use super::file_system::{
-    DiskRules, FOLDER, File, FileId, FileSystem, MAX_AGE_OF_JOURNAL, REGULAR, SyncScope,
-};
+use super::file_system::{DiskRules, File, FileId, FileSystem, MAX_AGE_OF_JOURNAL, SyncScope};
 use super::folder::{DATA, OwnFolder, TEMPORARY};
 use super::mappings::Mappings;
 use super::real_files::{convert_name, identify, set_mode};
@@ -18,12 +16,13 @@ use super::syncs::{SyncOutcome, Syncs};
 use super::{Caller, ProgramIndex};
 use crate::base::SimTime;
 use crate::guest::scratch::remove_folder;
+use crate::guest::wire::linux::{S_IFDIR, S_IFMT, S_IFREG};
 use crate::guest::wire::{
     ALL_FILES, DiskSpace, Entry, Errno, FileDescription, FileRequest, Identity, MEMORY_DEVICE,
     OWN_DEVICE, Reply, Span,
 };
 
-pub(super) const MODE_OF_FOLDER: u32 = FOLDER << 12 | 0o755;
+pub(super) const MODE_OF_FOLDER: u32 = S_IFDIR | 0o755;
 /// A commit can sync a few files in turn, such as a journal and a database.
 const RECENT_SYNCS: usize = 4;
 
@@ -281,7 +280,7 @@ impl Disk {
                         fs::remove_file(&real)?;
                     }
                     fs::write(&real, bytes)?;
-                    REGULAR << 12
+                    S_IFREG
                         | if bytes.starts_with(b"#!") {
                             0o755
                         } else {
@@ -312,7 +311,7 @@ impl Disk {
     /// Lists the regular files, each with its path within the host's folder and its real path.
     pub(in crate::guest) fn list_files(&self, folder: &OwnFolder) -> Vec<(PathBuf, PathBuf)> {
         let paths = self.list_paths(folder.path()).into_iter();
-        let regular = paths.filter(|(_, id)| self.files.files[id].mode >> 12 == REGULAR);
+        let regular = paths.filter(|(_, id)| self.files.files[id].mode & S_IFMT == S_IFREG);
 
         let name =
             |(path, _): (PathBuf, _)| Some((path.strip_prefix(folder.path()).ok()?.into(), path));

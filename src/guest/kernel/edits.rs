@@ -75,6 +75,19 @@ impl Edits {
         })
     }
 
+    /// True if a write begins within the file, which had `size` bytes before the first edit.
+    pub(super) fn has_overwrite(&self, mut size: u64) -> bool {
+        self.0.iter().any(|edit| {
+            match &edit.what {
+                Edit::Write { offset, .. } if *offset < size => return true,
+                Edit::Write { offset, bytes } => size = offset + bytes.len() as u64,
+                Edit::Resize(new_size) => size = *new_size,
+                Edit::Reserve(_) | Edit::WriteOut { .. } => {}
+            }
+            false
+        })
+    }
+
     /// Returns how far `fdatasync` of these pages certainly commits the journal.
     ///
     /// It waits for the last change of the size or of the blocks (`i_datasync_tid`). That change can be

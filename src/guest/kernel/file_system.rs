@@ -16,6 +16,7 @@ use super::content::{Content, PAGE_BYTES, find_pages};
 use super::edits::{ALL_PAGES, Change, Edit, Edits, Piece, Progress, take_range};
 use crate::base::keys::choices;
 use crate::base::{Probability, SimDuration, SimTime};
+use crate::guest::wire::linux::{S_IFDIR, S_IFMT};
 
 /// The option `commit` of ext4.
 pub(super) const MAX_AGE_OF_JOURNAL: SimDuration = SimDuration::from_secs(5);
@@ -23,11 +24,6 @@ pub(super) const MAX_AGE_OF_JOURNAL: SimDuration = SimDuration::from_secs(5);
 const MAX_AGE_OF_DATA: SimDuration = SimDuration::from_secs(30 + 5 + 5);
 /// The longest tick of Linux. Within one, a further write need not change the time of a file.
 pub(super) const TICK: SimDuration = SimDuration::from_ms(10);
-
-// The types of files, as in the upper bits of a mode.
-pub(super) const FOLDER: u32 = 4;
-pub(super) const REGULAR: u32 = 8;
-pub(super) const LINK: u32 = 10;
 
 choices! {
     /// The rules by which changes of files become durable.
@@ -45,6 +41,8 @@ pub(crate) struct DiskRules {
     pub(crate) capacity: u64,
     /// The chance that a crash tears the writes of a file at sectors, and not at pages.
     pub(crate) torn: Probability,
+    /// If true, such a crash can also tear a sector.
+    pub(crate) tears_sectors: bool,
 }
 
 /// Also the inode that programs see.
@@ -147,6 +145,8 @@ pub(super) struct Sync {
 #[derive(Clone)]
 pub(super) struct Step {
     pub(super) names: Vec<(Name, Option<FileId>)>,
+    /// The file that each of these names had before.
+    pub(super) former: Vec<Option<FileId>>,
     /// Such as ``the removal of `data/a` ``.
     pub(super) description: String,
 }
@@ -255,7 +255,8 @@ impl FileSystem {
             self.get(name.0).last_change = number;
         }
 
-        for id in apply_names(&mut self.names, &names) {
+        let former = apply_names(&mut self.names, &names);
+        for id in former.iter().flatten().copied() {
             let file = self.get(id);
             file.links -= 1;
             file.last_change = number;
@@ -270,7 +271,11 @@ impl FileSystem {
             self.follow_rename(id);
         }
 
-        let step = self.record(Step { names, description });
+        let step = self.record(Step {
+            names,
+            former,
+            description,
+        });
         self.journal.push_back(step);
         self.last_journaled = number;
         self.write_back();
@@ -384,7 +389,12 @@ impl FileSystem {
         }
     }
 
-    pub(super) fn begin_sync(&self, scope: SyncScope) -> Sync {
+    pub(super) fn begin_sync(&mut self, scope: SyncScope) -> Sync {
+        // No earlier flush covers the pages that it writes.
+        if self.leaves_overwrites_cached(&scope) {
+            self.last_change += 1;
+        }
+
         Sync {
             scope,
             began_at: self.now,
@@ -394,21 +404,27 @@ impl FileSystem {
 
     /// Makes the scope durable at once.
     pub(super) fn sync(&mut self, scope: SyncScope) {
-        self.end_sync(&self.begin_sync(scope));
+        let sync = self.begin_sync(scope);
+        self.end_sync(&sync);
     }
 
     pub(super) fn end_sync(&mut self, sync: &Sync) {
         let needed = self.find_needed_commit(sync).min(sync.last);
         let (ids, pages) = self.list_synced_files(&sync.scope);
-        let is_of_folder = matches!(sync.scope, SyncScope::File { id, .. }
-            if self.files.get(&id).is_some_and(File::is_folder));
+        let folder = match sync.scope {
+            SyncScope::File { id, .. } if self.is_folder(id) => Some(id),
+            _ => None,
+        };
 
-        if self.is_ext4() || is_of_folder || sync.scope == SyncScope::All {
+        if self.is_ext4() || sync.scope == SyncScope::All {
             self.commit(needed);
+        } else if let Some(folder) = folder {
+            self.commit_folder(folder, sync.last);
         }
 
         // The sync of a folder flushes the cache only as a part of a commit (`ext4_fsync_journal`).
-        self.flush_cache(match is_of_folder {
+        let leaves_overwrites = self.leaves_overwrites_cached(&sync.scope);
+        self.flush_cache(match folder.is_some() || leaves_overwrites {
             true => sync.last.min(self.last_journaled),
             false => sync.last,
         });
@@ -418,7 +434,16 @@ impl FileSystem {
                 continue;
             };
 
-            if file.unsynced.are_within(&pages, sync.last) {
+            if leaves_overwrites && file.unsynced.has_overwrite(file.stored.size) {
+                file.committed = sync.last;
+
+                let (pages, progress) = (ALL_PAGES, Progress::Cached);
+                file.unsynced.insert(Change {
+                    number: sync.last,
+                    at: self.now,
+                    what: Edit::WriteOut { pages, progress },
+                });
+            } else if file.unsynced.are_within(&pages, sync.last) {
                 file.last_sync = Some(sync.began_at..self.now);
                 self.store(id, sync.last);
             } else {
@@ -478,17 +503,23 @@ impl FileSystem {
 
         while self.journal.front().is_some_and(|step| step.number <= last) {
             let step = self.journal.pop_front().expect("the journal has a front");
+            self.store_step(&step.what);
+        }
+    }
 
-            for id in apply_names(&mut self.stored_names, &step.what.names) {
-                let file = self.get(id);
-                file.durable_links -= 1;
+    /// The earlier changes of its names must be durable.
+    pub(super) fn store_step(&mut self, step: &Step) {
+        let former = apply_names(&mut self.stored_names, &step.names);
 
-                // No crash brings such a file back. A program that has it open reads the real file.
-                if file.durable_links == 0 {
-                    assert_eq!(file.links, 0, "each name is durable or in the journal");
-                    self.files.remove(&id);
-                    self.dirty_files.remove(&id);
-                }
+        for id in former.into_iter().flatten() {
+            let file = self.get(id);
+            file.durable_links -= 1;
+
+            // No crash brings such a file back. A program that has it open reads the real file.
+            if file.durable_links == 0 {
+                assert_eq!(file.links, 0, "each name is durable or in the journal");
+                self.files.remove(&id);
+                self.dirty_files.remove(&id);
             }
         }
     }
@@ -549,6 +580,11 @@ impl FileSystem {
         }
     }
 
+    /// `syncfs` of XFS flushes the cache of the disk only as a part of a commit (`xfs_fs_sync_fs`).
+    fn leaves_overwrites_cached(&self, scope: &SyncScope) -> bool {
+        !self.is_ext4() && *scope == SyncScope::All
+    }
+
     /// `ext4_sync_file` waits only for the transaction that has last changed the inode.
     fn find_needed_commit(&self, sync: &Sync) -> u64 {
         let SyncScope::File {
@@ -563,10 +599,10 @@ impl FileSystem {
             return 0;
         };
 
-        let of_inode = match (file.is_folder(), has_only_data) {
-            (true, _) if self.is_ext4() => sync.last,
+        let of_inode = match (self.is_folder(*id), has_only_data) {
+            (true, _) => sync.last,
             (false, true) => file.last_needed_change,
-            _ => file.last_change,
+            (false, false) => file.last_change,
         };
         let of_data = file
             .unsynced
@@ -673,6 +709,11 @@ impl FileSystem {
         }
     }
 
+    pub(super) fn is_folder(&self, id: FileId) -> bool {
+        let file = self.files.get(&id);
+        file.is_some_and(|file| file.mode & S_IFMT == S_IFDIR)
+    }
+
     pub(super) fn is_ext4(&self) -> bool {
         self.rules.kind == FileSystemKind::Ext4
     }
@@ -701,23 +742,16 @@ impl File {
     pub(super) fn forget_blocks_behind(&mut self, size: u64) {
         self.blocks.truncate(size.div_ceil(PAGE_BYTES));
     }
-
-    fn is_folder(&self) -> bool {
-        self.mode >> 12 == FOLDER
-    }
 }
 
 /// Returns the former file of each name.
 fn apply_names(
     names: &mut BTreeMap<Name, FileId>,
     changes: &[(Name, Option<FileId>)],
-) -> Vec<FileId> {
-    let mut replaced = Vec::new();
-    for (name, file) in changes {
-        replaced.extend(match file {
-            Some(file) => names.insert(name.clone(), *file),
-            None => names.remove(name),
-        });
-    }
-    replaced
+) -> Vec<Option<FileId>> {
+    let apply = |(name, file): &(Name, Option<FileId>)| match file {
+        Some(file) => names.insert(name.clone(), *file),
+        None => names.remove(name),
+    };
+    changes.iter().map(apply).collect()
 }

@@ -7,12 +7,13 @@ use std::path::{Path, PathBuf};
 
 use super::content::Content;
 use super::disk::Disk;
-use super::file_system::{FOLDER, FileId, LINK, REGULAR};
+use super::file_system::FileId;
 use super::folder::OwnFolder;
 use super::real_files::{
     convert_name, identify, make_node, read_content, set_mode, symlink, write_content,
 };
 use crate::guest::wire::OWN_DEVICE;
+use crate::guest::wire::linux::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
 
 /// A folder precedes its files.
 pub(crate) struct DiskImage(Vec<ImageEntry>);
@@ -46,8 +47,8 @@ impl Disk {
             let same_as = positions.get(&id).copied();
             positions.entry(id).or_insert(entries.len());
 
-            let content = match (mode >> 12, same_as) {
-                (REGULAR, None) => read_content(&fs::File::open(&real)?)?,
+            let content = match (mode & S_IFMT, same_as) {
+                (S_IFREG, None) => read_content(&fs::File::open(&real)?)?,
                 _ => Content::default(),
             };
             entries.push(ImageEntry {
@@ -91,7 +92,11 @@ impl Disk {
         }
 
         // A folder can be read-only.
-        for entry in entries.iter().rev().filter(|one| one.mode >> 12 != LINK) {
+        for entry in entries
+            .iter()
+            .rev()
+            .filter(|one| one.mode & S_IFMT != S_IFLNK)
+        {
             set_mode(&folder.path().join(&entry.path), entry.mode)?;
         }
 
@@ -105,10 +110,10 @@ impl Disk {
         real: &Path,
         folder: &mut OwnFolder,
     ) -> io::Result<FileId> {
-        match entry.mode >> 12 {
-            FOLDER => fs::create_dir(real)?,
-            LINK => symlink(convert_name(&entry.link), real)?,
-            REGULAR => write_content(real, &entry.content)?,
+        match entry.mode & S_IFMT {
+            S_IFDIR => fs::create_dir(real)?,
+            S_IFLNK => symlink(convert_name(&entry.link), real)?,
+            S_IFREG => write_content(real, &entry.content)?,
             _ => make_node(real, entry.mode)?,
         }
 

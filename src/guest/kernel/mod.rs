@@ -51,6 +51,7 @@ mod socket;
 mod socket_index;
 mod socket_table;
 mod sockets;
+mod strict_names;
 mod survival;
 mod syncs;
 mod tcp_information;

@@ -11,12 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
 
-use super::file_system::{FileId, REGULAR};
+use super::file_system::FileId;
 use super::folder::OwnFolder;
 use super::real_files::{list_open_files, visit_memory};
 use super::{Caller, ProgramIndex};
 use crate::base::{SimDuration, SimTime};
 use crate::guest::LooseObject;
+use crate::guest::wire::linux::{S_IFMT, S_IFREG};
 use crate::guest::wire::{Entry, FileRequest, MEMORY_DEVICE, OWN_FOLDER, SDK_FILE, SDK_FOLDER};
 
 /// Bounds the memory. The details of an assertion can be long.
@@ -115,7 +116,10 @@ impl SdkOutput {
     }
 
     pub(super) fn adopt(&mut self, caller: Caller, entry: &Entry, own: &OwnFolder, is_new: bool) {
-        let Some(id) = own.find(entry.file).filter(|_| entry.mode >> 12 == REGULAR) else {
+        let Some(id) = own
+            .find(entry.file)
+            .filter(|_| entry.mode & S_IFMT == S_IFREG)
+        else {
             self.unread.insert(UnreadOutput::Bypassed);
             return;
         };

@@ -25,10 +25,11 @@ pub(super) struct Cut {
     pub(super) settled: SimTime,
     /// The disk writes so many bytes of this file atomically.
     pub(super) unit: u64,
+    /// If true, the disk does not even promise that.
+    pub(super) tears_units: bool,
     pub(super) writeback: Writeback,
-    /// True for ext4, whose commit of a truncation waits for the cleared rest of the last page
-    /// (`__ext4_block_zero_page_range`). That of XFS does not.
-    pub(super) orders_truncations: bool,
+    /// False for the strict rules, which also have the states of XFS.
+    pub(super) is_ext4: bool,
 }
 
 /// What has become of an edit. One that a durable truncation has undone has neither part.
@@ -168,13 +169,16 @@ impl<'a, D: Draw> Replay<'a, D> {
     fn follow_committed(&mut self, index: usize, edit: &'a Change<Edit>) {
         match &edit.what {
             Edit::Write { offset, bytes } => {
-                for (offset, bytes) in split_at_units(*offset, bytes, PAGE_BYTES) {
-                    let edit = Some(index);
-                    self.write(Piece {
-                        edit,
+                let is_long = bytes.len() as u64 >= 2 * PAGE_BYTES;
+                let start = *offset;
+
+                for (offset, bytes) in split_at_units(start, bytes, PAGE_BYTES) {
+                    let piece = Piece {
+                        edit: Some(index),
                         offset,
                         bytes,
-                    });
+                    };
+                    self.write(piece, is_long && offset == start);
                 }
             }
             Edit::Resize(size) => self.resize(*size),
@@ -231,9 +235,11 @@ impl<'a, D: Draw> Replay<'a, D> {
         }
     }
 
-    fn write(&mut self, piece: Piece<'a>) {
+    /// `is_long` is true for the first piece of a write that can fill a folio of two pages.
+    fn write(&mut self, piece: Piece<'a>, is_long: bool) {
         let page = piece.offset / PAGE_BYTES;
-        if self.pages.contains_key(&page) {
+        let is_cached = self.pages.contains_key(&page);
+        if is_cached {
             self.offer_to_background(page);
         }
 
@@ -242,8 +248,12 @@ impl<'a, D: Draw> Replay<'a, D> {
         if end > self.size {
             self.size = end;
 
-            // Such an append does not wait for its data (`ext4_da_should_update_i_disksize`).
-            if has_block {
+            // Such an append does not wait for its data (`ext4_da_should_update_i_disksize`), unless
+            // it goes on within a new large folio. That of XFS always waits.
+            let starts_folio = is_long && !is_cached && page % 2 == 0;
+            let may_wait = starts_folio || !self.cut.is_ext4;
+
+            if has_block && !(may_wait && self.draws.below(2) == 0) {
                 self.size_in_journal = end;
             }
         }
@@ -270,7 +280,10 @@ impl<'a, D: Draw> Replay<'a, D> {
         }
 
         self.pages.split_off(&size.div_ceil(PAGE_BYTES));
-        if !self.cut.orders_truncations {
+
+        // The commit of ext4 waits for the cleared rest of the last page
+        // (`__ext4_block_zero_page_range`). That of XFS does not.
+        if !self.cut.is_ext4 {
             let end = size.next_multiple_of(PAGE_BYTES);
             self.stored.resize(end.min(self.stored.size));
             return self.clear_rest_of_page(size);
@@ -300,14 +313,22 @@ impl<'a, D: Draw> Replay<'a, D> {
         }
     }
 
-    /// Lets Linux write a page that needs a block, or not.
+    /// Lets Linux write a page that changes the journal, or not.
     fn offer_to_background(&mut self, number: u64) {
         let size = self.size.min((number + 1) * PAGE_BYTES);
         let page = self.pages.get_mut(&number).expect("the page is dirty");
 
         let offer = (size, page.pieces.len());
         let is_new = std::mem::replace(&mut page.last_offer, offer) != offer;
-        if self.writeback != Writeback::Disorderly || page.block == Block::Written || !is_new {
+        if self.writeback != Writeback::Disorderly || !is_new {
+            return;
+        }
+
+        // On XFS, the write of any page can raise the size (`xfs_setfilesize`).
+        if page.block == Block::Written {
+            if !self.cut.is_ext4 && size > self.size_in_journal && self.draws.below(2) == 0 {
+                self.allocate(number, Block::Written);
+            }
             return;
         }
 
@@ -399,14 +420,40 @@ impl<'a, D: Draw> Replay<'a, D> {
                     }
                 };
 
+                let may_tear = self.cut.tears_units
+                    && page.block == Block::Written
+                    && self.writeback != Writeback::Nothing;
+
                 for (position, (_, part)) in (0..).zip(parts) {
-                    self.settle(part, position < kept);
+                    if may_tear && position == kept && self.draws.below(2) == 0 {
+                        self.tear(part);
+                    } else {
+                        self.settle(part, position < kept);
+                    }
                 }
             }
         }
 
         self.stored.resize(self.size_in_journal);
         self.fates
+    }
+
+    /// A disk writes a sector from one of its ends (sqlite.org/atomiccommit.html, "Hardware Assumptions").
+    fn tear(&mut self, part: Piece) {
+        let length = self.draws.below(part.bytes.len() as u64);
+        let keeps_start = length == 0 || self.draws.below(2) == 0;
+
+        let (start, end) = part.bytes.split_at(length as usize);
+        let halves = [(0, start, keeps_start), (length, end, !keeps_start)];
+
+        for (skipped, bytes, is_kept) in halves.into_iter().filter(|half| !half.1.is_empty()) {
+            let half = Piece {
+                offset: part.offset + skipped,
+                bytes,
+                ..part
+            };
+            self.settle(half, is_kept);
+        }
     }
 
     fn settle(&mut self, part: Piece, is_kept: bool) {

@@ -34,13 +34,11 @@ const MSYNC: Row = (
     "f=8192a",
 );
 
-/// Returns `None` without Python. The host crashes `count` times, each after `seconds`.
-fn list_states(
-    program: &str,
-    file_system: &str,
-    count: u32,
-    seconds: u32,
-) -> Option<BTreeSet<String>> {
+const STRICT: &str = "file_system = 'strict'";
+
+/// Returns `None` without Python. The host crashes `count` times, each after `seconds`. The `keys`
+/// follow those of `[servers]`.
+fn list_states(program: &str, keys: &str, count: u32, seconds: u32) -> Option<BTreeSet<String>> {
     let folder = open_cases()?;
     let host = root().join("tests/file_systems/host.py");
 
@@ -50,14 +48,14 @@ fn list_states(
     });
     let text = format!(
         "extends = 'alone.toml'\nduration = '{}s'\nfaults = [{}]\n[servers]\nbin = '{}'\n\
-         processes = ['{{{{ bin }}}} \"{program}\"']\nfile_system = '{file_system}'\n\
-         verify_determinism = false",
+         processes = ['{{{{ bin }}}} \"{program}\"']\nverify_determinism = false\n{keys}",
         count * seconds + 1,
         Vec::from_iter(crashes).join(", "),
         host.display(),
     );
     folder.write("test.toml", text);
-    folder.atropos("run test.toml").with(0);
+    let warnings = folder.atropos("run test.toml").with(0).err;
+    assert!(!warnings.contains("disk.torn"), "{warnings}");
 
     let log = folder.read("results/test/0x0/n0.log");
     let states = log.lines().filter_map(|line| line.split_once(" state "));
@@ -68,7 +66,7 @@ fn list_states(
 }
 
 fn check((program, possible, impossible): Row) {
-    let Some(states) = list_states(program, "ext4", 8, 1) else {
+    let Some(states) = list_states(program, "", 8, 1) else {
         return;
     };
 
@@ -91,18 +89,37 @@ fn each_call_reaches_the_model() {
 #[ignore = "slow tier"]
 fn strict_rules_flush_no_other_file() {
     let program = "create f; create g; write f 0 a 4096 | write f 0 b 4096 direct; fsync g";
-    let states = list_states(program, "strict", 8, 1);
+    let states = list_states(program, STRICT, 8, 1);
     assert!(states.is_none_or(|states| states.contains("f=4096a g=")));
 }
 
 #[test]
 #[ignore = "slow tier"]
 fn linux_writes_a_mapped_page_by_itself() {
-    let states = list_states(
-        "create f; write f 0 a 9 | write f 0 b 9 mapped",
-        "ext4",
-        6,
-        45,
-    );
+    let states = list_states("create f; write f 0 a 9 | write f 0 b 9 mapped", "", 6, 45);
     assert!(states.is_none_or(|states| states.iter().eq(["f=9b"])));
+}
+
+/// Real btrfs has left this state.
+#[test]
+#[ignore = "slow tier"]
+fn strict_rules_can_keep_both_names_of_a_moved_file() {
+    let program = "mkdir d; create f; write f 0 a 9 | rename f d/h; fsync d";
+    let states = list_states(program, STRICT, 8, 1);
+    assert!(states.is_none_or(|states| states.iter().eq(["d/ d/h=9a", "d/ d/h=9a f=9a"])));
+}
+
+#[test]
+#[ignore = "slow tier"]
+fn sector_tears_only_with_its_promise() {
+    for (promise, tears) in [("torn-sectors", false), ("torn-bytes", true)] {
+        let keys = format!("tolerates = ['{promise}']\n[disk]\nsync = '0s'\ntorn = 1.0");
+        let program = "create f; write f 0 a 512 | write f 0 b 512";
+        let Some(states) = list_states(program, &keys, 16, 1) else {
+            return;
+        };
+
+        let is_mixed = |state: &String| state.contains('a') && state.contains('b');
+        assert_eq!(states.iter().any(is_mixed), tears, "{states:?}");
+    }
 }

@@ -7,6 +7,7 @@
 //! * Rebello: Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020.
 //! * The other sources are files of Linux.
 
+mod names;
 mod programs;
 mod recorded;
 
@@ -56,6 +57,20 @@ const STRICT: &[Row] = &[
     ("fsync(2): data needs the sync of its file",
         "create f; write f 0 a 1 | create t; write t 0 b 1; rename t f; fsync .", &["f=", "f=_", "f=b"]),
     ("fsync(2): both syncs", "| create t; write t 0 a 1; fsync t; rename t f; fsync .", &["f=a"]),
+    ("fsync(2): the sync of a folder covers no other folder",
+        "mkdir d | create f; create d/h; fsync d", &["d/ d/h=", "d/ d/h= f="]),
+    ("xfs_super.c: syncfs can leave an overwrite in the cache of the disk",
+        "create f; write f 0 a 1 | write f 0 b 1; create g; write g 0 c 1; syncfs .", &["f=a g=c", "f=b g=c"]),
+    ("xfs_file.c: the sync of any file flushes that cache",
+        "create f; create g; write f 0 a 1 | write f 0 b 1; syncfs .; fsync g", &["f=b g="]),
+    ("btrfs/tree-log.c: the sync of a folder covers the path to it",
+        "| mkdir d; create d/h; fsync d", &["d/ d/h="]),
+    ("btrfs/tree-log.c: the sync of its old folder loses no moved file",
+        "mkdir d; create f | rename f d/h; fsync .", &["d/ d/h="]),
+    ("rename(2): within a folder, a file has one of its names",
+        "create f | rename f g; rename g h", &["f=", "g=", "h="]),
+    ("btrfs/tree-log.c: a new file takes no name from a moved one",
+        "create f; write f 0 a 1 | rename f g; create f", &["f= g=a", "f=a", "g=a"]),
 ];
 
 fn list_short_states(files: &FileSystem) -> Vec<String> {
@@ -84,6 +99,22 @@ fn ext4_reaches_each_allowed_state_and_no_other() {
 #[test]
 fn torn_files_reach_the_rare_states() {
     check_rows(TORN, FileSystemKind::Ext4, Probability::ALWAYS);
+}
+
+#[test]
+fn sector_tears_once_and_only_within_the_write() {
+    let program = "create f; write f 0 a 5 | write f 1 b 3";
+    let mut files = prepare(program, FileSystemKind::Ext4, Probability::ALWAYS);
+    files.rules.tears_sectors = true;
+
+    let whole = ["f=1a3b1a", "f=5a"];
+    let starts = ["f=1a1b3a", "f=1a2b2a"];
+    let ends = ["f=2a2b1a", "f=3a1b1a"];
+    let expected = [whole, starts, ends].concat().into_iter().map(String::from);
+    assert_eq!(list_states(&files), expected.collect());
+
+    execute(&mut files, "fsync f");
+    assert_eq!(list_short_states(&files), ["f=aba"]);
 }
 
 #[test]

@@ -6,8 +6,9 @@ use crate::base::{Draw, Probability, SimDuration};
 use crate::guest::kernel::content::{Content, PAGE_BYTES, find_pages};
 use crate::guest::kernel::edits::ALL_PAGES;
 use crate::guest::kernel::file_system::{
-    DiskRules, FOLDER, File, FileId, FileSystem, FileSystemKind, Name, REGULAR, SyncScope, TICK,
+    DiskRules, File, FileId, FileSystem, FileSystemKind, Name, SyncScope, TICK,
 };
+use crate::guest::wire::linux::{S_IFDIR, S_IFMT, S_IFREG};
 
 pub(super) const ROOT: FileId = 1;
 
@@ -17,9 +18,10 @@ pub(super) fn create_file_system(kind: FileSystemKind, torn: Probability) -> Fil
         kind,
         capacity,
         torn,
+        tears_sectors: false,
     });
 
-    files.files.insert(ROOT, File::new(FOLDER << 12));
+    files.files.insert(ROOT, File::new(S_IFDIR));
     files
 }
 
@@ -30,6 +32,7 @@ pub(super) fn prepare(program: &str, kind: FileSystemKind, torn: Probability) ->
 
     execute(&mut files, durable);
     files.sync(SyncScope::All);
+    files.flush_cache(files.last_change);
     execute(&mut files, rest);
     files
 }
@@ -57,9 +60,9 @@ fn execute_call(files: &mut FileSystem, words: &[&str]) {
     match *words {
         [call @ ("create" | "mkdir"), _] => {
             let id = ROOT + 1 + files.last_change;
-            let kind = if call == "mkdir" { FOLDER } else { REGULAR };
+            let kind = if call == "mkdir" { S_IFDIR } else { S_IFREG };
 
-            files.files.insert(id, File::new(kind << 12));
+            files.files.insert(id, File::new(kind));
             files.link(vec![(name, Some(id))]);
         }
         ["rename", _, to] => files.link(vec![(name, None), (find_name(files, to), Some(id))]),
@@ -97,7 +100,10 @@ fn execute_call(files: &mut FileSystem, words: &[&str]) {
         }
 
         // The real file system is not asked about these.
-        ["fail", _] => drop(files.fail_sync(&files.begin_sync(scope(ALL_PAGES, false)))),
+        ["fail", _] => {
+            let sync = files.begin_sync(scope(ALL_PAGES, false));
+            files.fail_sync(&sync);
+        }
         ["wait", seconds] => files.now += SimDuration::from_secs(number(seconds)),
         _ => panic!("unknown call: {words:?}"),
     }
@@ -185,7 +191,7 @@ fn describe_folder(files: &FileSystem, folder: FileId, prefix: &str, parts: &mut
         let path = format!("{prefix}{}", name.escape_ascii());
         let file = &files.files[id];
 
-        if file.mode >> 12 == FOLDER {
+        if file.mode & S_IFMT == S_IFDIR {
             parts.push(format!("{path}/"));
             describe_folder(files, *id, &format!("{path}/"), parts);
         } else {

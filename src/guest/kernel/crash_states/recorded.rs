@@ -9,6 +9,9 @@ use crate::guest::kernel::file_system::FileSystemKind;
 
 const EXT4: &str = include_str!("../../../../tests/file_systems/ext4.txt");
 const XFS: &str = include_str!("../../../../tests/file_systems/xfs.txt");
+const BTRFS: &str = include_str!("../../../../tests/file_systems/btrfs.txt");
+/// The states of the model that `EXT4` lacks, below their reasons.
+const UNSEEN: &str = include_str!("../../../../tests/file_systems/unseen.txt");
 
 /// No sample of background work reaches all states of a long program.
 const MIN_PERCENT_SEEN: usize = 90;
@@ -26,9 +29,10 @@ struct Comparison {
     programs: usize,
     real_states: usize,
     model_states: usize,
-    /// The states that only the real file system has left, and only the model. Each with its program.
+    /// The states that only the real file system has left, each with its program.
     missing: Vec<String>,
-    unseen: Vec<String>,
+    /// The states that only the model has, by their programs.
+    unseen: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// Several recordings of one program add up.
@@ -70,7 +74,10 @@ fn compare(text: &str, kind: FileSystemKind) -> Comparison {
         comparison
             .missing
             .extend(after.difference(&model).map(name));
-        comparison.unseen.extend(model.difference(&after).map(name));
+        for state in model.difference(&after) {
+            let unseen = comparison.unseen.entry(program.to_owned()).or_default();
+            unseen.insert(state.clone());
+        }
 
         if !during.is_subset(&model) {
             let unfinished = list(&leave_unfinished(program));
@@ -97,6 +104,10 @@ fn leave_unfinished(program: &str) -> String {
 }
 
 impl Comparison {
+    fn count_unseen(&self) -> usize {
+        self.unseen.values().map(BTreeSet::len).sum()
+    }
+
     fn summarize(&self) -> String {
         format!(
             "{} programs; {} real states, {} of them missing in the model; {} states of the model, {} of them unseen",
@@ -104,14 +115,14 @@ impl Comparison {
             self.real_states,
             self.missing.len(),
             self.model_states,
-            self.unseen.len()
+            self.count_unseen()
         )
     }
 
     fn demand_agreement(&self) {
         assert!(self.missing.is_empty(), "{:#?}", self.missing);
 
-        let percent_seen = 100 * (self.model_states - self.unseen.len()) / self.model_states;
+        let percent_seen = 100 * (self.model_states - self.count_unseen()) / self.model_states;
         assert!(percent_seen >= MIN_PERCENT_SEEN, "{}", self.summarize());
     }
 }
@@ -122,13 +133,19 @@ fn model_has_exactly_the_states_of_known_idioms() {
     let comparison = compare(idioms, FileSystemKind::Ext4);
 
     assert!(comparison.programs >= 20, "{}", comparison.summarize());
-    assert_eq!([comparison.missing, comparison.unseen], [[""; 0]; 2]);
+    assert_eq!(comparison.missing, [""; 0]);
+    assert_eq!(comparison.unseen, BTreeMap::new());
 }
 
 #[test]
 #[ignore = "slow tier"]
 fn model_agrees_with_recorded_ext4() {
-    compare(EXT4, FileSystemKind::Ext4).demand_agreement();
+    let comparison = compare(EXT4, FileSystemKind::Ext4);
+    comparison.demand_agreement();
+
+    let explained = parse_recordings(UNSEEN).into_iter();
+    let explained = explained.map(|(program, states)| (program.to_owned(), states.after));
+    assert_eq!(comparison.unseen, explained.collect());
 }
 
 #[test]
@@ -146,27 +163,44 @@ fn model_with_other_rules_is_noticed() {
 
 #[test]
 #[ignore = "slow tier"]
-fn strict_rules_cover_the_recordings_of_xfs() {
-    let comparison = compare(XFS, FileSystemKind::Strict);
+fn strict_rules_cover_the_recordings_of_xfs_and_btrfs() {
+    for recordings in [XFS, BTRFS] {
+        let comparison = compare(recordings, FileSystemKind::Strict);
 
-    assert!(comparison.programs > 0);
-    assert!(comparison.missing.is_empty(), "{:#?}", comparison.missing);
+        assert!(comparison.programs >= 100);
+        assert!(comparison.missing.is_empty(), "{:#?}", comparison.missing);
+    }
 }
 
-/// `.ci/extended ext4` records the file.
+/// `tests/file_systems/compare.sh` records the files of this folder.
 #[test]
 #[ignore = "takes new recordings"]
 #[expect(clippy::disallowed_methods, reason = "the recordings need root")]
 fn model_agrees_with_new_recordings() {
-    let Ok(path) = std::env::var("ATROPOS_RECORDINGS") else {
-        return println!("skipped: it needs a file in ATROPOS_RECORDINGS");
+    let Ok(folder) = std::env::var("ATROPOS_RECORDINGS") else {
+        return println!("skipped: it needs a folder in ATROPOS_RECORDINGS");
     };
 
-    let comparison = compare(&fs::read_to_string(path).unwrap(), FileSystemKind::Ext4);
-    for state in &comparison.unseen {
-        println!("unseen: {state}");
-    }
+    let compare_with = |name: &str, kind| {
+        let text = fs::read_to_string(format!("{folder}/{name}.txt")).ok()?;
+        let comparison = compare(&text, kind);
 
-    println!("{}", comparison.summarize());
-    comparison.demand_agreement();
+        for state in &comparison.missing {
+            println!("missing of {name}: {state}");
+        }
+        println!("{name}: {}", comparison.summarize());
+        Some(comparison)
+    };
+
+    let others = ["xfs", "btrfs"].map(|name| compare_with(name, FileSystemKind::Strict));
+    if let Some(ext4) = compare_with("ext4", FileSystemKind::Ext4) {
+        for (program, states) in ext4.unseen.clone() {
+            println!(
+                "unseen: {program} -> {}",
+                Vec::from_iter(states).join(" -> ")
+            );
+        }
+        ext4.demand_agreement();
+    }
+    assert!(others.iter().flatten().all(|one| one.missing.is_empty()));
 }

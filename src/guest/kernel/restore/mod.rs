@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 
 use super::crash::Loss;
 use super::disk::{Disk, MODE_OF_FOLDER};
-use super::file_system::{FOLDER, File, FileId, LINK, REGULAR};
+use super::file_system::{File, FileId};
 use super::folder::OwnFolder;
 use super::real_files::{convert_name, identify, make_node, set_mode, symlink, write_content};
 use crate::base::Draw;
 use crate::guest::scratch::remove_folder;
-use crate::guest::wire::linux::S_IRWXU;
+use crate::guest::wire::linux::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IRWXU};
 use spared::SparedFiles;
 
 impl Disk {
@@ -83,11 +83,11 @@ impl Disk {
 
         for &(path, id) in &missing {
             let file = &self.files.files[&id];
-            match (existing.insert(id, path), file.mode >> 12) {
+            match (existing.insert(id, path), file.mode & S_IFMT) {
                 (Some(other), _) => fs::hard_link(other, path)?,
-                (None, FOLDER) => fs::create_dir(path)?,
-                (None, LINK) => symlink(convert_name(&file.link), path)?,
-                (None, REGULAR) => write_content(path, &file.stored)?,
+                (None, S_IFDIR) => fs::create_dir(path)?,
+                (None, S_IFLNK) => symlink(convert_name(&file.link), path)?,
+                (None, S_IFREG) => write_content(path, &file.stored)?,
                 (None, _) => make_node(path, file.mode)?,
             }
             folder.replace(path, id)?;
@@ -96,7 +96,7 @@ impl Disk {
         // A folder can be read-only.
         for (path, id) in missing.iter().rev() {
             let mode = self.files.files[id].mode;
-            if mode >> 12 != LINK {
+            if mode & S_IFMT != S_IFLNK {
                 set_mode(path, mode)?;
             }
         }
@@ -109,9 +109,9 @@ impl Disk {
 
 /// True if the real file has the durable content, or if the real folder can get other entries.
 fn is_reusable(file: &File) -> bool {
-    match file.mode >> 12 {
-        REGULAR => file.unsynced.is_empty() && file.failed.is_empty(),
-        FOLDER => file.mode & S_IRWXU == S_IRWXU,
+    match file.mode & S_IFMT {
+        S_IFREG => file.unsynced.is_empty() && file.failed.is_empty(),
+        S_IFDIR => file.mode & S_IRWXU == S_IRWXU,
         _ => false,
     }
 }

@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 
 use crate::guest::kernel::content::Content;
-use crate::guest::kernel::file_system::{FOLDER, File, FileId, FileSystem, Name};
+use crate::guest::kernel::file_system::{File, FileId, FileSystem, Name};
+use crate::guest::wire::linux::{S_IFDIR, S_IFMT};
 
 pub(super) struct SparedFiles {
     names: BTreeMap<Name, Option<FileId>>,
@@ -53,7 +54,7 @@ impl SparedFiles {
             };
 
             // A folder has only one name.
-            if system.files[&id].mode >> 12 == FOLDER {
+            if system.files[&id].mode & S_IFMT == S_IFDIR {
                 system.stored_names.retain(|_, other| *other != id);
             }
             system.stored_names.insert(name, id);
