@@ -60,12 +60,12 @@ pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
 ///
 /// Nodes of Maelstrom have fewer checkpoints, because a further one would change their stored seeds.
 fn is_checkpoint(call: &Call, support: Support) -> bool {
-    let changes_mappings = matches!(
+    let needs_host = matches!(
         call.number(),
-        nr::mmap | nr::munmap | nr::mremap | nr::mprotect
+        nr::mmap | nr::munmap | nr::mremap | nr::mprotect | nr::inotify_init | nr::inotify_init1
     );
 
-    host::is_simulated() || matches!(support, Support::Simulated) && !changes_mappings
+    host::is_simulated() || matches!(support, Support::Simulated) && !needs_host
 }
 
 fn schedule_and_execute(call: &Call, context: &mut Context) -> Result {
