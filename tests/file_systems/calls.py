@@ -27,6 +27,7 @@ FLAGS_OF_WRITES = {
     "dsync": os.O_DSYNC,
     "sync": os.O_SYNC,
 }
+WAYS_OF_WRITES = ["", "mapped", *FLAGS_OF_WRITES]
 
 
 class Journal:
@@ -59,7 +60,7 @@ class Process:
         self.written_pages: dict[tuple[int, int], int] = {}
 
     def execute(self, words: list[str]) -> None:
-        path = self.folder / words[1]
+        path = self.folder / "".join(words[1:2])
 
         match words:
             case ["create", _]:
@@ -74,11 +75,11 @@ class Process:
                 os.link(path, self.folder / target)
             case ["unlink", _]:
                 path.unlink()
-            case ["write", _, offset, letter, count, *way]:
+            case ["write", _, offset, letter, count, *way] if "".join(way) in WAYS_OF_WRITES:
                 self.write(path, int(offset), letter.encode() * int(count), "".join(way))
             case ["truncate", _, size]:
                 self.truncate(path, int(size))
-            case ["allocate", _, offset, count, *keeps]:
+            case ["allocate", _, offset, count, *keeps] if keeps in ([], ["keep"]):
                 mode = FALLOC_FL_KEEP_SIZE if keeps else 0
                 call(libc.fallocate(self.open(path), mode, *to_longs(offset, count)))
             case ["close", _]:
@@ -91,7 +92,7 @@ class Process:
                 call(libc.syncfs(self.open(path, os.O_RDONLY)))
             case ["msync", _, offset, count]:
                 self.sync_mapping(path, int(offset), int(count))
-            case ["writeout", _, offset, count, *starts]:
+            case ["writeout", _, offset, count, *starts] if starts in ([], ["start"]):
                 write_out(self.open(path), int(offset), int(count), waits=not starts)
             case _:
                 raise ValueError(f"unknown call: {' '.join(words)}")

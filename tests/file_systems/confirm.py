@@ -16,7 +16,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from calls import PAGE, Journal, write_out
-from disk import FILE_SYSTEMS, Cut, Disk, Image, isolate_mounts
+from disk import Cut, Disk, Image, isolate_mounts
+from options import create_parser, parse_count
 
 # Each line that the command has printed, with the position of the log when it arrived.
 Output = list[tuple[int, bytes]]
@@ -132,28 +133,30 @@ def confirm(disk: Disk, arguments: argparse.Namespace) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = create_parser(__doc__)
     parser.add_argument("--prepare", default="true", help="fills the folder; its files are durable")
     parser.add_argument("--run", required=True, help="loses power")
     parser.add_argument("--check", required=True, help="reads what --run had printed on its stdin")
-    parser.add_argument("--file-system", choices=FILE_SYSTEMS, default="ext4")
-    parser.add_argument("--mebibytes", type=int, default=64, help="the size of the disk")
-    parser.add_argument("--executions", type=int, default=5)
-    parser.add_argument("--subsets", type=int, default=8, help="of the writes before each flush")
+    parser.add_argument("--mebibytes", type=parse_count, default=64, help="the size of the disk")
+    parser.add_argument("--executions", type=parse_count, default=5)
+    parser.add_argument(
+        "--subsets", type=parse_count, default=8, help="of the writes before each flush"
+    )
     parser.add_argument("--keep", type=Path, help="a new folder for the files of a failing state")
     arguments = parser.parse_args()
 
     if arguments.keep and arguments.keep.exists():
         parser.error(f"--keep: {arguments.keep} exists")
 
-    isolate_mounts()
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as work, ExitStack() as stack:
-        disk = Disk(arguments.file_system, Path(work), stack, arguments.mebibytes)
-        try:
+    # An uncaught exception would exit with 1, as for a finding.
+    try:
+        isolate_mounts()
+        with tempfile.TemporaryDirectory(dir="/dev/shm") as work, ExitStack() as stack:
+            disk = Disk(arguments.file_system, Path(work), stack, arguments.mebibytes)
             return int(confirm(disk, arguments))
-        except UsageError as error:
-            print(error, file=sys.stderr)
-            return 2
+    except (UsageError, OSError, RuntimeError, subprocess.CalledProcessError) as error:
+        print(error, file=sys.stderr)
+        return 2
 
 
 if __name__ == "__main__":

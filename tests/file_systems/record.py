@@ -6,15 +6,17 @@ import random
 import re
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import cache
+from itertools import chain
 from pathlib import Path
 
 from background import Background, Planner
 from calls import PAGE, Journal, Process, describe_state, split_calls, write_out
-from disk import FILE_SYSTEMS, Disk, Image, isolate_mounts
+from disk import Disk, Image, isolate_mounts
+from options import create_parser, parse_count
 from programs import draw_program
 
 SUBSETS_PER_FLUSH = 4
@@ -149,29 +151,36 @@ def split_state(state: str) -> set[tuple[str, str]]:
     return parts
 
 
-def read_programs(arguments: list[str]) -> Iterator[str]:
-    for argument in arguments:
-        if "|" in argument:
-            yield argument
-        else:
-            start, end = argument.split("..")
-            yield from map(draw_program, range(int(start), int(end)))
+def parse_programs(argument: str) -> Iterable[str]:
+    if argument.count("|") == 1:
+        return [argument]
+
+    seeds = re.fullmatch(r"(\d+)\.\.(\d+)", argument)
+    if not seeds or int(seeds[1]) >= int(seeds[2]):
+        expected = "a program with one `|`, or seeds such as 0..100"
+        raise argparse.ArgumentTypeError(f"expected {expected}, found `{argument}`")
+    return map(draw_program, range(int(seeds[1]), int(seeds[2])))
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", nargs="+", help="a program, or seeds such as 0..100")
-    parser.add_argument("--file-system", choices=FILE_SYSTEMS, default="ext4")
-    parser.add_argument("--patience", type=int, default=4, help="more finds rarer states")
+    parser = create_parser(__doc__)
+    parser.add_argument(
+        "programs", nargs="+", type=parse_programs, help="a program, or seeds such as 0..100"
+    )
+    parser.add_argument("--patience", type=parse_count, default=4, help="more finds rarer states")
     arguments = parser.parse_args()
 
     isolate_mounts()
     with tempfile.TemporaryDirectory(dir="/dev/shm") as work, ExitStack() as stack:
         disk = Disk(arguments.file_system, Path(work), stack)
 
-        for line in read_programs(arguments.programs):
+        for line in chain(*arguments.programs):
             program, *wanted = line.split(" -> ")
-            states = record_states(disk, program, set(wanted), arguments.patience)
+            try:
+                states = record_states(disk, program, set(wanted), arguments.patience)
+            except (ValueError, OSError) as error:
+                parser.error(f"`{program}`: {error}")
+
             print(program)
             for state in sorted(states.after):
                 print(f"  after {state}")
