@@ -30,6 +30,7 @@ impl Server {
             kind: FileSystemKind::Ext4,
             capacity: 1 << 20,
             torn: Probability::NEVER,
+            tears_sectors: false,
         };
 
         let mut kernel = Kernel::new().unwrap();

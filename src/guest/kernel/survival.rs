@@ -250,7 +250,7 @@ impl<'a, D: Draw> Replay<'a, D> {
 
             // Such an append does not wait for its data (`ext4_da_should_update_i_disksize`), unless
             // it goes on within a new large folio. That of XFS always waits.
-            let starts_folio = is_long && !is_cached && page % 2 == 0;
+            let starts_folio = is_long && !is_cached && page.is_multiple_of(2);
             let may_wait = starts_folio || !self.cut.is_ext4;
 
             if has_block && !(may_wait && self.draws.below(2) == 0) {
