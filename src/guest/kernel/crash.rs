@@ -176,6 +176,9 @@ impl File {
 
         let all = pluralize(all, "unsynced change", "unsynced changes");
         let mut description = format!("{changes} of {all} of `{}`", self.path);
+        if torn > 0 {
+            description += &format!(" ({torn} only in part)");
+        }
         if size != old_size {
             description += &format!(", which has {size} instead of {old_size} bytes");
         } else if lost

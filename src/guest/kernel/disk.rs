@@ -183,6 +183,10 @@ impl Disk {
                 kept.map_err(|_| Errno::IO)?;
                 reply.done()
             }
+            FileRequest::FollowMapping { file, span, reply } => {
+                self.follow_mapping(find_id(file), &find_pages_of(span));
+                reply.done()
+            }
             FileRequest::BeginSync {
                 file,
                 span,
@@ -212,7 +216,12 @@ impl Disk {
                 reply,
             } => reply.with(FileDescription {
                 inode: folder.describe(file, is_regular),
-                holes: self.count_holes(file, folder),
+                holes: self
+                    .find_unmapped(file, folder)
+                    .map_or(0, File::count_holes),
+                reserved: self
+                    .find_unmapped(file, folder)
+                    .map_or(0, File::count_reserved),
             }),
         })
     }
@@ -341,10 +350,10 @@ impl Disk {
     }
 
     /// A search for the holes that a mapping has filled would make each `stat` slow.
-    fn count_holes(&mut self, file: Identity, folder: &OwnFolder) -> u64 {
+    fn find_unmapped(&mut self, file: Identity, folder: &OwnFolder) -> Option<&File> {
         let id = self.find(file, folder);
         let id = id.filter(|id| self.mappings.find(*id).is_none());
-        id.map_or(0, |id| self.files.files[&id].count_holes())
+        id.map(|id| &self.files.files[&id])
     }
 
     /// Returns the device of the file.

@@ -731,6 +731,12 @@ impl File {
         }
     }
 
+    /// Counts the blocks beyond those that the size needs.
+    pub(super) fn count_reserved(&self) -> u64 {
+        let needed = self.size.div_ceil(PAGE_BYTES);
+        self.blocks.count().saturating_sub(needed)
+    }
+
     pub(super) fn new(mode: u32) -> Self {
         File {
             mode,

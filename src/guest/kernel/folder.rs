@@ -58,6 +58,7 @@ impl OwnFolder {
             } => reply.with(FileDescription {
                 inode: self.describe(file, is_regular),
                 holes: 0,
+                reserved: 0,
             }),
             FileRequest::Write { bytes, reply, .. } => reply.with(bytes.len()),
             FileRequest::MeasureSpace { reply } => reply.with(DiskSpace {
@@ -74,6 +75,7 @@ impl OwnFolder {
             | FileRequest::CloseEmptied { reply, .. }
             | FileRequest::ChangeInode { reply, .. }
             | FileRequest::KeepMappings { reply, .. }
+            | FileRequest::FollowMapping { reply, .. }
             | FileRequest::CheckSync { reply, .. } => reply.done(),
         }
     }
@@ -131,6 +133,7 @@ impl OwnFolder {
             | FileRequest::Reserve { .. }
             | FileRequest::WriteOut { .. }
             | FileRequest::CloseEmptied { .. }
+            | FileRequest::FollowMapping { .. }
             | FileRequest::BeginSync { .. }
             | FileRequest::CheckSync { .. } => {}
         }

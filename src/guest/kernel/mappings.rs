@@ -13,7 +13,8 @@ use super::Caller;
 use super::content::{Content, PAGE_BYTES, ZEROS};
 use super::edits::Piece;
 use super::file_system::FileId;
-use super::real_files::{read_content, visit_pages};
+use super::real_files::{identify, read_content, visit_pages};
+use crate::guest::wire::Identity;
 
 #[derive(Default)]
 pub(super) struct Mappings {
@@ -24,6 +25,7 @@ pub(super) struct Mappings {
 pub(super) struct MappedFile {
     /// A crash can bring back a file that has lost its name while it was mapped.
     real: fs::File,
+    identity: Identity,
     /// Has all changes that the file system has learned of.
     pub(super) known: Content,
 }
@@ -37,12 +39,22 @@ impl Mappings {
         Vec::from_iter(self.files.keys().copied())
     }
 
+    pub(super) fn list_identities(&self) -> Vec<Identity> {
+        Vec::from_iter(self.files.values().map(|file| file.identity))
+    }
+
     /// Call this function before the first process writes through its mapping.
     pub(super) fn open(&mut self, file: FileId, path: &Path) -> io::Result<()> {
         let real = fs::File::open(path)?;
         let known = read_content(&real)?;
+        let (identity, _) = identify(&real.metadata()?);
 
-        self.files.insert(file, MappedFile { real, known });
+        let mapped = MappedFile {
+            real,
+            identity,
+            known,
+        };
+        self.files.insert(file, mapped);
         Ok(())
     }
 

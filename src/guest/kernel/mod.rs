@@ -624,6 +624,7 @@ impl Kernel {
         news.ended_syncs = devices.disk.syncs.ended;
         news.has_failed_syncs = devices.disk.syncs.has_failures();
         news.spare_pages = devices.disk.count_free_blocks();
+        news.mapped_files = devices.disk.mappings.list_identities();
         news.watched_events = self.watches.events;
         news.next_stop = self.next_stop.map_or(0, SimTime::as_ns);
         news

@@ -289,6 +289,7 @@ pub(crate) const MAP_ANONYMOUS: usize = 0x20;
 pub(crate) const MAP_NORESERVE: usize = 0x4000;
 pub(crate) const MAP_HUGETLB: usize = 0x4_0000;
 pub(crate) const MAP_FIXED_NOREPLACE: usize = 0x10_0000;
+pub(crate) const MS_ASYNC: i32 = 1;
 pub(crate) const MS_SYNC: i32 = 4;
 
 // Shared memory of System V (`man 2 shmget`, `shmat`, `shmctl`).

@@ -234,6 +234,8 @@ declare_structs! {
         inode: Option<Inode>,
         /// The number of blocks that the file lacks.
         holes: u64,
+        /// The number of its blocks beyond those that its size needs.
+        reserved: u64,
     }
 
     #[derive(Copy)]
@@ -288,6 +290,8 @@ declare_structs! {
         has_failed_syncs: bool,
         /// Until the end of the turn, writes to so many new pages fit on the disk.
         spare_pages: u64,
+        /// The files that a process of the host can change through memory.
+        mapped_files: Vec<Identity>,
         /// The time of the lock-step protocol at which a fault may next stop the host, or 0.
         next_stop: u64,
         /// The events that a queue of `inotify` on the host can get. 0 until the host has a queue.

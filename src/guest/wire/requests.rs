@@ -94,6 +94,8 @@ declare_requests! {
         ChangeInode { file: Identity, times: [u64; 2] } -> (),
         /// The process can write to these files through memory, and to no others.
         KeepMappings { files: Vec<Identity> } -> (),
+        /// A call is about to change this part of a mapped file, after all changes through memory.
+        FollowMapping { file: Identity, span: Span } -> (),
         /// Returns the number of the sync, or 0 if nothing has to be done.
         BeginSync { file: Identity, span: Span, has_only_data: bool } -> u64,
         /// Fails if a sync of the file has failed after the one with the number `since`, or if no call

@@ -112,6 +112,7 @@ fn calls_follow_their_man_pages() {
         "shared-ports.py",
         "many-sockets.py",
         "own-attributes.py",
+        "odd-file-calls.py",
         "kill-group.py",
         "write-with-dsync.py",
         "timer-value",

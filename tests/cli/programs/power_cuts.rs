@@ -13,7 +13,7 @@ use crate::support::root;
 type Row = (&'static str, &'static str, &'static str);
 
 #[rustfmt::skip]
-const ROWS: [Row; 12] = [
+const ROWS: [Row; 14] = [
     ("create f; write f 0 a 9 | create g; allocate g 0 4096; write g 0 b 4096; rename g f; fsync .", "f=4096_", "f=9a"),
     ("create f | write f 0 a 4096; truncate f 8192; fsync .", "f=8192_", "f="),
     ("create f; write f 0 a 100 | write f 100 b 100; fsync .", "f=100a100_", "f=100a"),
@@ -25,6 +25,8 @@ const ROWS: [Row; 12] = [
     ("create f; create g; write f 0 a 4096 | write f 0 b 4096 direct", "f=4096a g=", "f= g="),
     ("create f; create g; write f 0 a 4096 | write f 0 b 4096 direct; fsync g", "f=4096b g=", "f=4096a g="),
     ("create f; write f 0 a 9 | write f 0 b 9 mapped", "f=9a", "f="),
+    ("create f; write f 0 a 9 | write f 0 b 3 mapped; write f 3 c 3", "f=9a", "f=3a3c3a"),
+    ("create f; write f 0 a 9 | write f 0 b 3 mapped; truncate f 6; fsync .", "f=3b3a", "f=6a"),
     MSYNC,
 ];
 

@@ -11,6 +11,8 @@ mod names;
 mod programs;
 mod recorded;
 
+use std::collections::BTreeSet;
+
 use programs::{ROOT, create_file_system, execute, list_states, prepare};
 
 use super::file_system::{FileSystem, FileSystemKind, SyncScope, TICK};
@@ -76,7 +78,7 @@ const STRICT: &[Row] = &[
 fn list_short_states(files: &FileSystem) -> Vec<String> {
     let shorten = |state: String| state.replace(char::is_numeric, "").replace("nothing", "");
     let states = list_states(files).into_iter().map(shorten);
-    Vec::from_iter(std::collections::BTreeSet::from_iter(states))
+    Vec::from_iter(BTreeSet::from_iter(states))
 }
 
 fn check_rows(rows: &[Row], kind: FileSystemKind, torn: Probability) {
@@ -170,6 +172,20 @@ fn loss_says_that_an_append_has_left_zeros() {
     };
     let loss = (0..20).flat_map(crash).next().unwrap();
     assert!(loss.description.contains("zeros in place of new data"));
+}
+
+#[test]
+fn loss_says_that_a_write_is_torn() {
+    let program = "create f; write f 0 a 1024 | write f 0 b 1024";
+    let files = prepare(program, FileSystemKind::Ext4, Probability::ALWAYS);
+
+    let crash = |seed| {
+        let mut draws = RandomStream::new(Seed(seed), RandomStreamId::Swarm(0));
+        files.clone().crash(&mut draws)
+    };
+    let kinds = (0..20).flat_map(crash);
+    let kinds = kinds.map(|loss| (loss.torn, loss.description.contains("1 only in part")));
+    assert_eq!(BTreeSet::from_iter(kinds), [(0, false), (1, true)].into());
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::wire::linux::{
     FALLOC_FL_KEEP_SIZE, O_ACCMODE, O_APPEND, O_DIRECT, O_DSYNC, O_RDONLY, O_SYNC, SEEK_CUR,
     SEEK_SET,
 };
-use crate::wire::{Identity, requests};
+use crate::wire::{Identity, Span, WHOLE_FILE, requests};
 use crate::{host, syncs, watches};
 
 const MAX_BYTES_PER_REQUEST: usize = 1 << 20;
@@ -50,6 +50,8 @@ pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Pl
         kernel::seek(descriptor, start, SEEK_SET)?;
     }
 
+    follow_mapping(file, [start, start + bytes.len() as u64])?;
+
     let mut written = 0;
     while written < bytes.len() {
         let piece = &bytes[written..bytes.len().min(written + MAX_BYTES_PER_REQUEST)];
@@ -75,6 +77,14 @@ pub(crate) fn write(descriptor: i32, file: Identity, bytes: &[u8], placement: Pl
         syncs::sync_file(descriptor, span, flags & O_SYNC != O_SYNC)?;
     }
     Ok(written)
+}
+
+/// A crash must not keep the change of a call without an earlier store to the same page.
+fn follow_mapping(file: Identity, span: Span) -> Result<()> {
+    match with(|process| process.link.mapped_files.contains(&file)) {
+        true => request_file(requests::FollowMapping { file, span }),
+        false => Ok(()),
+    }
 }
 
 /// Returns the number of bytes that fit on the disk.
@@ -162,6 +172,8 @@ fn change_size(file: Identity, size: u64, execute: impl FnOnce() -> Result) -> R
     if size > MAX_FILE_BYTES {
         return Err(Errno::FBIG);
     }
+
+    follow_mapping(file, WHOLE_FILE)?;
     demand_room(execute())?;
 
     request_file(requests::Resize { file, size })?;

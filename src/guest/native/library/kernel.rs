@@ -202,6 +202,12 @@ pub(crate) fn change_times(folder: i32, path: &CStr, times: &[Time; 2], flags: u
     unsafe { syscall(nr::utimensat, arguments) }
 }
 
+/// Without `MS_SYNC`, the call only checks its arguments.
+pub(crate) fn check_msync(address: usize, size: usize, flags: i32) -> Result {
+    // SAFETY: the call changes no memory.
+    unsafe { syscall(nr::msync, [address, size, flags as usize]) }
+}
+
 pub(crate) fn count_unread_bytes(descriptor: i32) -> Result {
     let mut count = 0u32;
     let arguments = [

@@ -10,7 +10,8 @@ use crate::model::output::Output;
 use crate::readiness;
 use crate::state::{Process, with};
 use crate::wire::{
-    self, FileRequest, MemoryRequest, News, Request, SocketId, SocketRequest, TypedRequest,
+    self, FileRequest, Identity, MemoryRequest, News, Request, SocketId, SocketRequest,
+    TypedRequest,
 };
 
 /// The descriptors of the library. The program cannot use or close them.
@@ -47,6 +48,8 @@ pub(crate) struct Link {
     pub(crate) backlog: Vec<u8>,
     /// From the last reply of this turn.
     pub(crate) previews: Vec<(SocketId, Vec<u8>)>,
+    /// From the last reply.
+    pub(crate) mapped_files: Vec<Identity>,
     /// The bytes that the process has sent in notices since the last reply.
     pub(crate) noticed_bytes: usize,
 }
@@ -180,6 +183,7 @@ impl Process {
 
     pub(crate) fn accept_news(&mut self, news: &mut News) {
         self.link.previews = core::mem::take(&mut news.previews);
+        self.link.mapped_files = core::mem::take(&mut news.mapped_files);
         self.link.noticed_bytes = 0;
 
         for state in &news.states {

@@ -4,9 +4,9 @@ use core::ops::Range;
 
 use crate::call::Call;
 use crate::descriptors::Kind;
-use crate::kernel::{Errno, PAGE_BYTES, Result};
+use crate::kernel::{self, Errno, PAGE_BYTES, Result};
 use crate::state::{Process, with};
-use crate::wire::linux::{MAP_ANONYMOUS, MAP_HUGETLB, MAP_SHARED, MS_SYNC, PROT_WRITE};
+use crate::wire::linux::{MAP_ANONYMOUS, MAP_HUGETLB, MAP_SHARED, MS_ASYNC, MS_SYNC, PROT_WRITE};
 use crate::wire::requests;
 use crate::{link, segments, syncs};
 
@@ -88,8 +88,14 @@ pub(crate) fn announce_mappings(process: &mut Process) {
 }
 
 pub(crate) fn msync(address: usize, size: usize, flags: i32) -> Result {
-    if !address.is_multiple_of(PAGE_BYTES) {
+    if flags & (MS_SYNC | MS_ASYNC) == MS_SYNC | MS_ASYNC {
         return Err(Errno::INVAL);
+    }
+
+    // Linux syncs the mapped parts of a range with gaps, and fails afterwards.
+    let result = kernel::check_msync(address, size, flags & !MS_SYNC);
+    if result.is_err_and(|error| error != Errno::NOMEM) {
+        return result;
     }
 
     if flags & MS_SYNC != 0 {
@@ -98,7 +104,7 @@ pub(crate) fn msync(address: usize, size: usize, flags: i32) -> Result {
             syncs::sync_mapped_file(file, span)?;
         }
     }
-    Ok(0)
+    result
 }
 
 fn find_pages(start: usize, size: usize) -> Range<usize> {

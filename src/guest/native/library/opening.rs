@@ -159,6 +159,7 @@ fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)>
     match status.kind() {
         FileType::Pipe => return Ok((open_pipe(open, flags)?, false)),
         FileType::Device(TERMINAL) => return Err(Errno::NXIO),
+        FileType::Folder if flags & O_DIRECT != 0 && !writes => return Err(Errno::INVAL),
         _ if !writes => return open_unchanged(real_flags),
         FileType::Device(device) if HARMLESS_DEVICES.contains(&device) => {
             return open_unchanged(flags);

@@ -81,7 +81,7 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     let is_regular = status.kind() == FileType::Regular && status.links > 0 && is_input;
     let is_old = status.changed[0] + MARGIN_SECONDS < real_start.cast_signed();
 
-    let mut holes = 0;
+    let [mut holes, mut reserved] = [0; 2];
     let inode = match status.kind() {
         // The real file that stands for it can have the inode of a removed one.
         _ if is_of_system => Some(Inode {
@@ -95,7 +95,7 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
             let file = status.identity();
             let description = request_file(requests::Describe { file, is_regular })?;
 
-            holes = description.holes;
+            [holes, reserved] = [description.holes, description.reserved];
             description.inode
         }
     };
@@ -136,7 +136,7 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     }
 
     status.block_bytes = BLOCK_BYTES;
-    let blocks = status.size.div_ceil(BLOCK_BYTES).saturating_sub(holes);
+    let blocks = status.size.div_ceil(BLOCK_BYTES).saturating_sub(holes) + reserved;
     status.sectors = blocks * (BLOCK_BYTES / SECTOR_BYTES);
     Ok(status)
 }
