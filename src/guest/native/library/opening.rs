@@ -129,7 +129,11 @@ fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)>
     let writes = flags & (O_ACCMODE | O_TRUNC) != 0;
     let creates = flags & O_CREAT != 0 && !place.path.to_bytes().ends_with(b"/");
 
-    let real_flags = flags & !(O_SYNC | O_DIRECT | O_NOATIME);
+    // Without writes, `O_SYNC` never waits for the real disk.
+    let real_flags = match flags & O_ACCMODE {
+        O_RDONLY => flags & !(O_DIRECT | O_NOATIME),
+        _ => flags & !(O_SYNC | O_DIRECT | O_NOATIME),
+    };
     let open = |flags| kernel::open_at(place.folder, &place.path, flags, mode);
     let open_unchanged = |flags| Ok((open(flags)?, false));
 
