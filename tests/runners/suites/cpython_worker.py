@@ -61,6 +61,9 @@ def main() -> None:
 
     module = importlib.import_module(f"test.{sys.argv[1]}")
     cases = list(list_cases(unittest.defaultTestLoader.loadTestsFromModule(module)))
+
+    # atropos has no UDP-Lite, and the totals would depend on whether the real kernel has it.
+    cases = [case for case in cases if "UDPLITE" not in case.id()]
     if len(sys.argv) > 2:
         wanted = set(Path(sys.argv[2]).read_text().split())
         cases = [case for case in cases if case.id() in wanted]
