@@ -216,12 +216,8 @@ impl Disk {
                 reply,
             } => reply.with(FileDescription {
                 inode: folder.describe(file, is_regular),
-                holes: self
-                    .find_unmapped(file, folder)
-                    .map_or(0, File::count_holes),
-                reserved: self
-                    .find_unmapped(file, folder)
-                    .map_or(0, File::count_reserved),
+                holes: self.count_holes(file, folder),
+                reserved: self.count_reserved(file, folder),
             }),
         })
     }
@@ -350,10 +346,15 @@ impl Disk {
     }
 
     /// A search for the holes that a mapping has filled would make each `stat` slow.
-    fn find_unmapped(&mut self, file: Identity, folder: &OwnFolder) -> Option<&File> {
+    fn count_holes(&mut self, file: Identity, folder: &OwnFolder) -> u64 {
         let id = self.find(file, folder);
         let id = id.filter(|id| self.mappings.find(*id).is_none());
-        id.map(|id| &self.files.files[&id])
+        id.map_or(0, |id| self.files.files[&id].count_holes())
+    }
+
+    fn count_reserved(&self, file: Identity, folder: &OwnFolder) -> u64 {
+        let id = self.find(file, folder);
+        id.map_or(0, |id| self.files.files[&id].count_reserved())
     }
 
     /// Returns the device of the file.

@@ -28,5 +28,6 @@ assert ctypes.get_errno() == errno.EINVAL
 
 file = os.open("reserved", os.O_RDWR | os.O_CREAT)
 os.write(file, b"a")
+mapping = mmap.mmap(file, 1)
 assert libc.fallocate(file, FALLOC_FL_KEEP_SIZE, ctypes.c_long(0), ctypes.c_long(1 << 20)) == 0
 assert (os.fstat(file).st_size, os.fstat(file).st_blocks) == (1, 2048)
