@@ -169,7 +169,7 @@ impl<'a, D: Draw> Replay<'a, D> {
     fn follow_committed(&mut self, index: usize, edit: &'a Change<Edit>) {
         match &edit.what {
             Edit::Write { offset, bytes } => {
-                let is_long = bytes.len() as u64 >= 2 * PAGE_BYTES;
+                let fills_large_folio = bytes.len() as u64 >= 2 * PAGE_BYTES;
                 let start = *offset;
 
                 for (offset, bytes) in split_at_units(start, bytes, PAGE_BYTES) {
@@ -178,7 +178,7 @@ impl<'a, D: Draw> Replay<'a, D> {
                         offset,
                         bytes,
                     };
-                    self.write(piece, is_long && offset == start);
+                    self.write(piece, fills_large_folio && offset == start);
                 }
             }
             Edit::Resize(size) => self.resize(*size),
@@ -235,8 +235,7 @@ impl<'a, D: Draw> Replay<'a, D> {
         }
     }
 
-    /// `is_long` is true for the first piece of a write that can fill a folio of two pages.
-    fn write(&mut self, piece: Piece<'a>, is_long: bool) {
+    fn write(&mut self, piece: Piece<'a>, begins_long_write: bool) {
         let page = piece.offset / PAGE_BYTES;
         let is_cached = self.pages.contains_key(&page);
         if is_cached {
@@ -249,8 +248,8 @@ impl<'a, D: Draw> Replay<'a, D> {
             self.size = end;
 
             // Such an append does not wait for its data (`ext4_da_should_update_i_disksize`), unless
-            // it goes on within a new large folio. That of XFS always waits.
-            let starts_folio = is_long && !is_cached && page.is_multiple_of(2);
+            // it goes on within a new large folio. On XFS it waits, but Linux can write it at once.
+            let starts_folio = begins_long_write && !is_cached && page.is_multiple_of(2);
             let may_wait = starts_folio || !self.cut.is_ext4;
 
             if has_block && !(may_wait && self.draws.below(2) == 0) {
