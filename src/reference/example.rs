@@ -67,6 +67,7 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "servers.prepare" => "[\"initdb db\"]",
         "servers.form" => "[\"admin-tool init\"]",
         "servers.commands" => "{ remove = \"admin-tool remove {{ peer.name }}\" }",
+        "servers.client_features" => "[\"leader\"]",
         "servers.removals" => "[\"remove\"]",
         "servers.tolerates" => "[\"disk-errors\"]",
         "servers.variables" => "{ port = 7000 }",

@@ -38,9 +38,9 @@ pub(crate) use config::{DRAWS, KeySharing, NodeChoice, ProbeSettings, ValueSetti
 pub use generator::Generator;
 pub(crate) use key_owners::KeyOwners;
 pub(crate) use maelstrom::{
-    AssertionAccount, ClientAccount, DeadServer, FailedAssertion, HeldOutput, MaelstromConfig,
-    MaelstromWorkload, MessageCounts, NeighbourLayout, OmittedResponses, OperationClass,
-    RequestCounts, Requirement, ServerAccount, Silence,
+    AssertionAccount, ClientAccount, ClientFeature, DeadServer, FailedAssertion, FeatureConfig,
+    HeldOutput, MaelstromConfig, MaelstromWorkload, MessageCounts, NeighbourLayout,
+    OmittedResponses, OperationClass, RequestCounts, Requirement, ServerAccount, Silence,
 };
 pub use service::{Answer, ClientRequest, DirectService, Operation, Registers, Reply, Service};
 pub use transactions::{

@@ -1,12 +1,15 @@
 //! The file of a program that a scenario names.
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use super::{SettingType, Settings};
 use crate::base::Digest;
 
 /// Linux reads this many bytes of a line that begins with `#!`.
 const HEAD_BYTES: usize = 256;
+/// A larger file has libraries, whose words say nothing about the program.
+const MAX_SCRIPT_BYTES: usize = 256 * 1024;
 
 /// The fingerprint of a scenario has only the name, so a changed program counts as changed code,
 /// not as another scenario.
@@ -20,6 +23,8 @@ pub struct ProgramFile {
     pub(crate) content: Digest,
     /// The first bytes, which show the language.
     pub(crate) head: Vec<u8>,
+    /// The text of a small file.
+    pub(crate) script: Option<Arc<str>>,
 }
 
 impl ProgramFile {
@@ -35,6 +40,8 @@ impl ProgramFile {
             path: path.to_owned(),
             content,
             head: bytes[..bytes.len().min(HEAD_BYTES)].to_vec(),
+            script: (bytes.len() <= MAX_SCRIPT_BYTES)
+                .then(|| String::from_utf8_lossy(bytes).into()),
         }
     }
 }

@@ -472,6 +472,7 @@ pub(super) fn set_restart(draw: &mut Sampler<'_>, target: Target, max_ms: f64) {
 
 /// Holds the messages from or to `node` until a `change`.
 pub(super) fn set_hold(draw: &mut Sampler<'_>, node: Target, change: NodeChange) {
+    let change = draw.pace.replace_unknown_change(change);
     let is_sender = draw.random_below(4) > 0;
     let awaits_other_end = change == NodeChange::Role && draw.flip_coin();
     let release = Release::new(change, is_sender != awaits_other_end);

@@ -9,7 +9,7 @@ use super::servers::Servers;
 use super::strays::run_generator_of;
 use super::swarm::Swarm;
 use crate::base::keys::{Moment, MomentCondition, SettingValue, Target};
-use crate::base::{Draw, Latency, Probability, SimDuration, SimTime, choose_item};
+use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime, choose_item};
 use crate::guest::moments::{
     ANSWERS, ANSWERS_UNSYNCED, COMPLETES, CREATES, FORKS, RECOVERS, RENAMES, SYNCED, SYNCS,
     SYNCS_RARE_FILE,
@@ -20,6 +20,8 @@ type FaultKey = (&'static str, SettingValue);
 
 /// A server needs about this time to restart and to serve again.
 const TIME_OF_SEQUENCE: SimDuration = SimDuration::from_secs(2);
+/// The time of a sequence that waits for timers of the servers, such as those of elections.
+const TIME_OF_LONG_SEQUENCE: SimDuration = SimDuration::from_secs(4);
 /// After this time, a server has opened its files, but has usually elected no leader.
 const TIME_OF_START: SimDuration = SimDuration::from_ms(200);
 const MIN_DOWNTIME: SimDuration = SimDuration::from_ms(1);
@@ -46,13 +48,15 @@ pub(super) enum FileTheme {
     RepeatedCommand,
     /// A host stops again while it recovers or catches up.
     InterruptedRecovery,
+    /// Some hosts are away, and others restart in the meantime.
+    PartialRestart,
 }
 
 impl FileTheme {
     pub(super) fn is_possible(self, swarm: &Swarm, servers: &Servers<'_>) -> bool {
+        let can_stop = !list_allowed(swarm, &STOPS).is_empty();
         let can_stop_at = |moments: &[Moment]| {
-            !list_allowed(swarm, &STOPS).is_empty()
-                && moments.iter().any(|one| swarm.moments.contains(&one.name))
+            can_stop && moments.iter().any(|one| swarm.moments.contains(&one.name))
         };
         let has_commands =
             swarm.may_select_fault_kind("admin") && !servers.list_commands().is_empty();
@@ -62,6 +66,7 @@ impl FileTheme {
             FileTheme::InterruptedWrite => can_stop_at(&STEPS_OF_WRITES),
             FileTheme::InterruptedMaintenance => can_stop_at(&STEPS_OF_MAINTENANCE),
             FileTheme::InterruptedRecovery => can_stop_at(&STEPS_OF_RECOVERY),
+            FileTheme::PartialRestart => can_stop && !list_absences(swarm, servers).is_empty(),
             FileTheme::FailingMaintenance => has_commands || has_failures,
             FileTheme::RepeatedCommand => has_commands && has_failures,
         }
@@ -89,6 +94,9 @@ impl FileTheme {
             FileTheme::InterruptedMaintenance => sequence.repeat(Sequence::interrupt_maintenance),
             FileTheme::InterruptedRecovery => sequence.repeat(Sequence::interrupt_recovery),
             FileTheme::RepeatedCommand => sequence.repeat(Sequence::repeat_command),
+            FileTheme::PartialRestart => {
+                sequence.repeat_with_period(TIME_OF_LONG_SEQUENCE, Sequence::restart_some_hosts);
+            }
             FileTheme::FailingMaintenance => sequence.let_maintenance_fail(),
         }
     }
@@ -110,6 +118,16 @@ fn list_allowed(swarm: &Swarm, kinds: &[&'static str]) -> Vec<&'static str> {
     allowed
 }
 
+/// Lists the kinds of fault that may keep named hosts away. With a fixed time and fixed hosts, a stop
+/// would ignore `max_down`, and `replace` the limit of lost disks.
+fn list_absences(swarm: &Swarm, servers: &Servers<'_>) -> Vec<&'static str> {
+    let mut kinds = vec!["partition", "partition", "partition", "pause"];
+    if servers.may_all_be_down() {
+        kinds.extend(["crash", "kill", "shutdown"]);
+    }
+    list_allowed(swarm, &kinds)
+}
+
 /// Lists the kinds of fault that let a step of maintenance fail. A slow step finds less than a failed one.
 fn list_failures(swarm: &Swarm) -> Vec<&'static str> {
     let mut kinds = vec!["stall_disk", "full_disk"];
@@ -125,6 +143,8 @@ struct Sequence<'a, 'b> {
     draw: &'a mut Sampler<'b>,
     /// The names in `servers.commands`.
     commands: Vec<&'static str>,
+    /// The result of [`list_absences`].
+    absences: Vec<&'static str>,
     /// The end of all faults.
     end: SimDuration,
 }
@@ -132,6 +152,7 @@ struct Sequence<'a, 'b> {
 impl<'a, 'b> Sequence<'a, 'b> {
     fn new(draw: &'a mut Sampler<'b>, plan: &Plan<'_>, servers: &Servers<'_>) -> Self {
         Sequence {
+            absences: list_absences(draw.swarm, servers),
             draw,
             commands: servers.list_commands(),
             end: servers.find_end_of_faults(plan).since(SimTime::ZERO),
@@ -140,7 +161,11 @@ impl<'a, 'b> Sequence<'a, 'b> {
 
     /// `add_one` takes the start of a repetition.
     fn repeat(&mut self, add_one: fn(&mut Self, SimDuration)) {
-        let room = (self.end.as_ns() / TIME_OF_SEQUENCE.as_ns()).clamp(1, MAX_REPETITIONS);
+        self.repeat_with_period(TIME_OF_SEQUENCE, add_one);
+    }
+
+    fn repeat_with_period(&mut self, min: SimDuration, add_one: fn(&mut Self, SimDuration)) {
+        let room = (self.end.as_ns() / min.as_ns()).clamp(1, MAX_REPETITIONS);
         let count = self.draw.stream.between(room.div_ceil(2), room);
         let period_ms = self.end.as_ns() / 1_000_000 / count;
 
@@ -178,39 +203,87 @@ impl<'a, 'b> Sequence<'a, 'b> {
             1 => self.draw_duration(1, 100),
             _ => self.draw_duration(300, 4_000),
         };
-        let (key, moment) = match kind {
-            "partition" => ("isolate", self.choose_moment(&STEPS_OF_MAINTENANCE)),
-            _ => ("target", self.choose_moment(&STEPS_OF_RECOVERY)),
+        let moment = match kind {
+            "partition" => self.choose_moment(&STEPS_OF_MAINTENANCE),
+            _ => self.choose_moment(&STEPS_OF_RECOVERY),
         };
 
-        let at = ("at", SettingValue::Duration(start));
-        self.push(
-            kind,
-            [
-                at,
-                last(absence),
-                (key, SettingValue::Target(Target::Random)),
-            ],
-        );
+        // A host that stays up keeps its connections and its memory.
+        let needs_state = self.draw.swarm.nodes > 1 && self.draw.flip_coin();
+        let spares_host = needs_state && self.absences.contains(&kind) && self.draw.flip_coin();
+        let [absent, peers] = match spares_host {
+            true => self.split_hosts(1).map(Target::Nodes),
+            false => [Target::Random, Target::All],
+        };
+        self.add_absence(kind, absent, start, absence);
 
-        if self.draw.swarm.nodes > 1 && self.draw.random_below(2) == 0 {
-            return self.interrupt_state_transfer(start, absence);
+        if !needs_state {
+            let when = self.await_moment(moment, start + absence, 16);
+            return self.add_stop(when);
         }
 
-        let when = self.await_moment(moment, start + absence, 16);
-        self.add_stop(when);
-    }
-
-    /// Peers that restart forget the recent changes in their memory, and must send their whole state.
-    fn interrupt_state_transfer(&mut self, start: SimDuration, absence: SimDuration) {
-        self.push(
-            "kill",
-            [follow(absence), last(MIN_DOWNTIME), hit(Target::All)],
-        );
+        // Peers that restart forget the recent changes in their memory, and must send their whole state.
+        self.push("kill", [follow(absence), last(MIN_DOWNTIME), hit(peers)]);
 
         let moment = self.choose_moment(&STEPS_OF_MAINTENANCE);
         let when = self.await_moment(moment, start + absence + TIME_OF_START, 4);
         self.add_stop(when);
+    }
+
+    /// The absent hosts return with a past that the others no longer have in their memory.
+    fn restart_some_hosts(&mut self, start: SimDuration) {
+        let nodes = u64::from(self.draw.swarm.nodes);
+        let count = self.draw.stream.between(1, ((nodes - 1) / 2).max(1));
+        let [absent, mut others] = self.split_hosts(count as usize);
+
+        let kind = self.draw.choose(&self.absences);
+        let absence = self.draw_duration(1_000, 5_000);
+        self.add_absence(kind, Target::Nodes(absent), start, absence);
+
+        if self.draw.random_below(4) == 0 {
+            let kept = self.draw.stream.between(1, others.len() as u64);
+            others.truncate(kept as usize);
+        }
+
+        let percent = self.draw.choose(&[0, 50, 75, 95]);
+        let delay = SimDuration::from_ms(absence.as_ns() / 1_000_000 * percent / 100);
+        let stop = self.draw.choose(&list_allowed(self.draw.swarm, &STOPS));
+        let lasts = self.draw_duration(1, 500);
+        self.push(
+            stop,
+            [follow(delay), last(lasts), hit(Target::Nodes(others))],
+        );
+    }
+
+    fn add_absence(
+        &mut self,
+        kind: &'static str,
+        hosts: Target,
+        at: SimDuration,
+        lasts: SimDuration,
+    ) {
+        let key = if kind == "partition" {
+            "isolate"
+        } else {
+            "target"
+        };
+        let hosts = (key, SettingValue::Target(hosts));
+        self.push(
+            kind,
+            [("at", SettingValue::Duration(at)), last(lasts), hosts],
+        );
+    }
+
+    /// Returns `count` random hosts, and all others.
+    fn split_hosts(&mut self, count: usize) -> [Vec<NodeId>; 2] {
+        let mut others = Vec::from_iter((0..self.draw.swarm.nodes).map(NodeId));
+        let mut chosen = Vec::new();
+
+        for _ in 0..count {
+            chosen.push(others.remove(self.draw.random_below(others.len() as u64) as usize));
+        }
+        chosen.sort_unstable();
+        [chosen, others]
     }
 
     fn let_maintenance_fail(&mut self) {

@@ -1,11 +1,13 @@
-//! The pace of faults: how often they come, how long they last, and which nodes they can name.
+//! The pace of faults: how often they come, how long they last, and which nodes and moments they can name.
 //!
 //! Generators, storms and bursts state their times for the built-in protocols, which elect a leader
 //! within 300 ms and restart for free. Real servers take seconds for the first, and processor time
 //! for the second. They also reach a moment such as `syncs` hundreds of times a second.
 
-use crate::base::keys::{MomentCondition, Target};
+use super::servers::Servers;
+use crate::base::keys::{Moment, MomentCondition, Target};
 use crate::base::{Draw, Probability, RandomStream, SimDuration, SimTime, choose_item};
+use crate::faults::NodeChange;
 use crate::scenario::effects::CRASHES;
 
 /// At the slow pace, a fault at a moment occurs at most this often.
@@ -28,6 +30,7 @@ pub(super) struct Pace {
     pub(super) min_down: u32,
     knows_peers: bool,
     knows_leader: bool,
+    substitute_of_crash: Option<&'static str>,
     /// If set, a fault meets only a few occurrences of its moment, which lie before this time.
     end_of_occurrences: Option<SimTime>,
 }
@@ -45,11 +48,16 @@ impl Pace {
         min_down: 0,
         knows_peers: true,
         knows_leader: true,
+        substitute_of_crash: None,
         end_of_occurrences: None,
     };
 
     /// Draws the slow pace of a seed of real servers, whose faults last until `end`.
-    pub(super) fn of_servers(random: &mut RandomStream, nodes: u32, end: SimTime) -> Pace {
+    pub(super) fn of_servers(
+        random: &mut RandomStream,
+        servers: &Servers<'_>,
+        end: SimTime,
+    ) -> Pace {
         Pace {
             stretch: choose_item(random, &[1, 3, 3, 8]).unwrap_or(1),
             min_interval: SimDuration::from_ms(300),
@@ -60,9 +68,11 @@ impl Pace {
             min_uptime: SimDuration::from_ms(110),
             max_crashes_of_loop: 3,
             min_down: 1,
-            // No moment of a server has a peer, and only some clients report the leader.
+            // No moment of a server has a peer.
             knows_peers: false,
-            knows_leader: nodes > 1 && random.below(2) == 0,
+            // Until a client reports the next leader, a fault that aims at it hits no host.
+            knows_leader: servers.has_leader && random.below(4) > 0,
+            substitute_of_crash: servers.substitute_of_crash,
             end_of_occurrences: Some(end),
         }
     }
@@ -94,15 +104,36 @@ impl Pace {
         }
     }
 
-    /// Returns `condition` itself, or a few single occurrences of its moment.
+    /// Without a known leader, no role ever changes.
+    pub(super) fn replace_unknown_change(&self, change: NodeChange) -> NodeChange {
+        match change {
+            NodeChange::Role if !self.knows_leader => NodeChange::Restart,
+            known => known,
+        }
+    }
+
+    pub(super) fn replace_forbidden(&self, kind: &'static str) -> &'static str {
+        let substitute = self.substitute_of_crash.filter(|_| kind == "crash");
+        substitute.unwrap_or(kind)
+    }
+
+    /// Returns `condition` itself, or a few single occurrences of its moment. One of the `permitted`
+    /// moments replaces a moment that never comes.
     pub(super) fn choose_occurrences(
         &self,
-        condition: MomentCondition,
+        mut condition: MomentCondition,
+        permitted: &[&'static str],
         random: &mut RandomStream,
     ) -> Vec<MomentCondition> {
         let Some(end) = self.end_of_occurrences else {
             return vec![condition];
         };
+
+        if condition.moment == Moment::ROLE_CHANGED.name && !self.knows_leader {
+            let other = choose_item(random, permitted).unwrap_or(Moment::NODE_STARTED.name);
+            other.clone_into(&mut condition.moment);
+        }
+
         let length = end.max(condition.since).since(condition.since);
         let length_ms = (length.as_ns() / 1_000_000).max(1);
 

@@ -107,7 +107,7 @@ impl<'a> Plan<'a> {
 
         if let Some(servers) = &plan.servers {
             let end = servers.find_end_of_faults(&plan);
-            plan.pace = Pace::of_servers(&mut plan.open(streams::PACE), plan.swarm.nodes, end);
+            plan.pace = Pace::of_servers(&mut plan.open(streams::PACE), servers, end);
         }
 
         plan.select_faults_and_variations();

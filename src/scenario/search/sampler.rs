@@ -73,6 +73,7 @@ impl<'a> Sampler<'a> {
 
     /// Adds a fault to the schedule. The caller must set the time of the fault.
     pub(super) fn add_fault_table(&mut self, kind: &'static str) -> &mut Self {
+        let kind = self.pace.replace_forbidden(kind);
         self.drawn.faults.push((kind, Settings::default()));
         self.select_last_fault()
     }
@@ -122,7 +123,7 @@ impl<'a> Sampler<'a> {
         &mut self,
         condition: MomentCondition,
     ) -> Vec<MomentCondition> {
-        self.pace.choose_occurrences(condition, &mut self.stream)
+        (self.pace).choose_occurrences(condition, &self.swarm.moments, &mut self.stream)
     }
 
     pub(super) fn select_section(

@@ -41,6 +41,13 @@ pub(super) fn draw_seed<'a>(scenario: &'a Scenario, whole: &'a Swarm, seed: Seed
     let draws = scenario.private().draws.as_deref();
     let mut keys = draws.map(|draws| DrawnKeys::new(scenario, whole, draws, seed));
 
+    // Most themes need `crash`. The pace turns each one into its substitute.
+    if let (Some(keys), Some(servers)) = (&mut keys, &servers)
+        && servers.substitute_of_crash.is_some()
+    {
+        keys.tolerated.kinds.push("crash");
+    }
+
     let plan = match &mut keys {
         Some(keys) => Plan::new(
             Cow::Owned(keys.favour_faults()),

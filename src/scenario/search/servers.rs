@@ -2,6 +2,7 @@
 
 use super::plan::{Plan, streams};
 use super::sampler::Sampler;
+use super::strays::EXITS;
 use super::swarm::Swarm;
 use super::versions::Change;
 use crate::base::keys::{SettingValue, Settings};
@@ -11,7 +12,7 @@ use crate::guest::{KILL_CHILD, ServerConfig, Tolerance};
 use crate::scenario::Scenario;
 use crate::scenario::servers::VARIABLES;
 use crate::scenario::tables::Table;
-use crate::workload::MaelstromWorkload;
+use crate::workload::{ClientFeature, FeatureConfig, MaelstromWorkload};
 
 /// Versions 1 and 2 of the search know only these moments.
 const FIRST_MOMENTS: [&str; 2] = [LEADS.name, SYNCS.name];
@@ -38,7 +39,11 @@ pub(super) fn keep_to_contract(swarm: &mut Swarm, own: &Settings) {
         swarm.random_commands = Some(names.filter(|name| name != KILL_CHILD).collect());
     }
 
-    // Only some clients report the leader, and the first moments get most faults.
+    if !has_leader(swarm, own) && !own.is_set_by_scenario("moments") {
+        swarm.moments.retain(|name| *name != LEADS.name);
+    }
+
+    // A client reports a new leader only some time after its election, and the first moments get most faults.
     if swarm.moments.first() == Some(&LEADS.name) {
         let half = swarm.moments.len().div_ceil(2);
         swarm.moments[..half].rotate_left(1);
@@ -57,10 +62,23 @@ pub(super) fn keep_to_contract(swarm: &mut Swarm, own: &Settings) {
     }
 }
 
+/// The simulator sees a leader only through the reports of clients.
+fn has_leader(swarm: &Swarm, own: &Settings) -> bool {
+    swarm.nodes > 1 && expects_feature(own, ClientFeature::Leader)
+}
+
+fn expects_feature(own: &Settings, feature: ClientFeature) -> bool {
+    let client = ServerConfig::from_settings(own).client;
+    client.is_some_and(|file| FeatureConfig::from_settings(own).expects(feature, &file))
+}
+
 pub(super) struct Servers<'a> {
     scenario: &'a Scenario,
     config: ServerConfig,
     workload: MaelstromWorkload,
+    pub(super) has_leader: bool,
+    /// The kind of fault that takes the place of `crash`, if the contract forbids power cuts.
+    pub(super) substitute_of_crash: Option<&'static str>,
 }
 
 impl<'a> Servers<'a> {
@@ -69,7 +87,12 @@ impl<'a> Servers<'a> {
         let config = scenario.servers()?;
         let workload = scenario.maelstrom()?.workload;
 
+        let is_allowed = |kind: &&str| swarm.kinds.contains(kind);
+        let exit = EXITS.into_iter().find(is_allowed);
+
         swarm.version().has(Change::Servers).then_some(Servers {
+            has_leader: has_leader(swarm, &scenario.protocol_settings),
+            substitute_of_crash: exit.filter(|_| !is_allowed(&"crash")),
             scenario,
             config,
             workload,

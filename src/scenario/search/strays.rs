@@ -9,7 +9,7 @@ use crate::base::keys::{Moment, MomentCondition, SettingValue, Settings, Target}
 use crate::base::{Latency, Probability};
 
 /// The other ways in which a process ends. They have the keys of `crash`.
-const EXITS: [&str; 2] = ["kill", "shutdown"];
+pub(super) const EXITS: [&str; 2] = ["kill", "shutdown"];
 
 /// The keys that say which node a fault hits.
 const TARGET_KEYS: [&str; 3] = ["target", "isolate", "from"];

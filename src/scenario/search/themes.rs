@@ -13,7 +13,7 @@ use crate::base::{Draw, Probability, RandomStream, choose_item};
 
 use FileTheme::{
     FailingMaintenance, InterruptedMaintenance, InterruptedRecovery, InterruptedWrite,
-    RepeatedCommand,
+    PartialRestart, RepeatedCommand,
 };
 use Pattern::{
     Any, BrokenExchange, LateMessages, NewMembers, NewMembersAtAnyMoment, Restart, Split,
@@ -148,13 +148,14 @@ const MORE_THEMES: &[Theme] = &[
 ];
 
 /// The themes above that a contract of servers usually allows weigh about 28 for a single host, and
-/// 56 for several. So they keep a fourteenth and a third of the seeds.
+/// 56 for several. So they keep a fourteenth and a quarter of the seeds.
 const THEMES_OF_SERVERS: &[Theme] = &[
     of_servers([84, 21], Files(InterruptedWrite)),
     of_servers([56, 14], Files(InterruptedMaintenance)),
     of_servers([84, 21], Files(FailingMaintenance)),
     of_servers([84, 21], Files(RepeatedCommand)),
     of_servers([56, 42], Files(InterruptedRecovery)),
+    of_servers([0, 42], Files(PartialRestart)),
     of_servers([28, 7], Contention),
     of_servers([140, 35], ContentionOfSteps),
 ];

@@ -4,6 +4,7 @@
 mod account;
 mod assertions;
 mod config;
+mod features;
 
 pub(crate) use account::{
     ClientAccount, DeadServer, HeldOutput, MessageCounts, OmittedResponses, OperationClass,
@@ -11,3 +12,4 @@ pub(crate) use account::{
 };
 pub(crate) use assertions::{AssertionAccount, FailedAssertion, Requirement};
 pub(crate) use config::{MaelstromConfig, MaelstromWorkload, NeighbourLayout};
+pub(crate) use features::{ClientFeature, FeatureConfig};

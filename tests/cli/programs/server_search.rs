@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use atropos::base::Latency;
+use atropos::base::keys::Target;
 use atropos::faults::Action;
 use atropos::prelude::*;
 use atropos::run::{create_scenario_for_seed, to_toml};
@@ -30,6 +31,11 @@ fn draw_seeds(servers: &str) -> Vec<String> {
 }
 
 fn draw_scenarios(servers: &str) -> Vec<Scenario> {
+    draw_with_client("report_leader(host)", servers)
+}
+
+/// `client` is the text of the client's file.
+fn draw_with_client(client: &str, servers: &str) -> Vec<Scenario> {
     let text = format!(
         "edition = 2\nprotocol = 'servers'\npreset = 'deep'\nnodes = 3\n\
          [servers]\nprocesses = ['server']\nclient = 'client'\n{servers}"
@@ -40,8 +46,8 @@ fn draw_scenarios(servers: &str) -> Vec<Scenario> {
         text: text.as_bytes(),
     };
     let open = |name: &str, _: &str| {
-        let path = name.to_owned();
-        Ok(Opened { path, text: vec![] })
+        let (path, text) = (name.to_owned(), client.as_bytes().to_vec());
+        Ok(Opened { path, text })
     };
 
     let specs = Registry::builtin().specs();
@@ -127,6 +133,65 @@ fn themes_have_only_the_kinds_of_the_scenario() {
     let all = draw_seeds("commands.compact = 'true'\n[swarm]\nkinds = ['crash']").concat();
     let kinds = BTreeSet::from_iter(all.lines().filter(|line| line.starts_with("kind = ")));
     assert_eq!(kinds, ["kind = \"crash\"", "kind = \"restart\""].into());
+}
+
+#[test]
+fn kills_take_the_place_of_forbidden_power_cuts() {
+    let count_stops = |kinds: &str| {
+        let seeds = draw_seeds(&format!("[swarm]\nkinds = ['partition', {kinds}]"));
+        ["crash", "kill", "shutdown"].map(|kind| {
+            let has_kind = |seed: &&String| seed.contains(&format!("kind = \"{kind}\""));
+            seeds.iter().filter(has_kind).count()
+        })
+    };
+
+    let [crashes, 0, 0] = count_stops("'crash'") else {
+        panic!("only crashes are allowed");
+    };
+    assert!(matches!(count_stops("'kill'"), [0, kills, 0] if kills >= crashes));
+    assert!(matches!(count_stops("'shutdown'"), [0, 0, shutdowns] if shutdowns >= crashes));
+}
+
+#[test]
+fn some_seeds_restart_only_the_peers_of_an_isolated_host() {
+    let all = draw_seeds("").concat();
+    let tables = Vec::from_iter(all.split("[[faults]]"));
+
+    let mut count = 0;
+    for (host, peers) in [(0, "[1, 2]"), (1, "[0, 2]"), (2, "[0, 1]")] {
+        let is_sequence = |pair: &&[&str]| {
+            pair[0].contains(&format!("isolate = [{host}]"))
+                && pair[1].contains(&format!("target = {peers}"))
+        };
+        count += tables.windows(2).filter(is_sequence).count();
+    }
+    assert!(count > 15, "{count}");
+}
+
+#[test]
+fn no_stop_with_a_fixed_time_and_host_exceeds_max_down() {
+    for seed in draw_scenarios("[swarm]\nmax_down = 1") {
+        for fault in &seed.faults {
+            let is_fixed = matches!(fault.action, Action::Crash(Target::Nodes(_)));
+            assert!(!is_fixed || fault.when.first.is_none(), "{fault:?}");
+        }
+    }
+}
+
+#[test]
+fn only_a_reported_leader_gets_faults() {
+    const WORDS: [&str; 4] = ["= \"leader\"", "\"follower\"", "\"leads\"", "role"];
+
+    for (client, key, has_leader) in [
+        ("report_leader(host)", "", true),
+        ("serve(Client)", "", false),
+        ("serve(Client)", "client_features = ['leader']", true),
+        ("report_leader(host)", "client_features = []", false),
+    ] {
+        let all = String::from_iter(draw_with_client(client, key).iter().map(to_toml));
+        let found = WORDS.map(|word| all.contains(word));
+        assert_eq!(found, [has_leader; 4], "{client} {key}");
+    }
 }
 
 #[test]

@@ -20,7 +20,7 @@ use crate::protocols::program::monitor::PROGRAM;
 use crate::protocols::program::protocol::{declare_effects_of_workload, list_consistency_levels};
 use crate::run::{self, ProgramReport, Protocol};
 use crate::scenario::{Effects, ValidationContext};
-use crate::workload::MaelstromConfig;
+use crate::workload::{ClientFeature, FeatureConfig, MaelstromConfig};
 
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new("servers", DESCRIPTION, run_cluster)
@@ -47,6 +47,7 @@ const SECTION: Section = Section {
           A scenario with servers runs foreign code: run only scenarios that you trust.",
     keys: concat_slices![
         ServerConfig::KEYS,
+        FeatureConfig::KEYS,
         MaelstromConfig::KEYS_OF_WORKLOAD,
         &[Key::moments(moments::ALL)]
     ],
@@ -73,7 +74,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         problems.push(KeyProblem::new("client", message));
     }
 
-    problems.extend(check_names(&config).err());
+    problems.extend(check_names(&config, &FeatureConfig::from_settings(settings)).err());
     problems.extend(find_unused_variable(&config));
 
     let max = Program::MAX_NODES;
@@ -96,7 +97,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     problems
 }
 
-fn check_names(config: &ServerConfig) -> Result<(), KeyProblem> {
+fn check_names(config: &ServerConfig, features: &FeatureConfig) -> Result<(), KeyProblem> {
     let require_known = |key, names: &[String], known: &[&str]| {
         let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) else {
             return Ok(());
@@ -114,6 +115,9 @@ fn check_names(config: &ServerConfig) -> Result<(), KeyProblem> {
     let commands = Vec::from_iter(config.commands.0.iter().map(|(name, _)| *name));
     require_known("removals", &config.removals, &commands)?;
     require_known("tolerates", &config.tolerates, &Tolerance::NAMES)?;
+
+    let features = features.client_features.as_deref().unwrap_or_default();
+    require_known("client_features", features, &ClientFeature::NAMES)?;
 
     let built_in = Vec::from_iter(commands::BUILT_IN.iter().map(|command| command.name));
     for name in commands {
@@ -223,7 +227,8 @@ fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Eff
         ["ready_timeout"],
     );
 
-    let of_workload = MaelstromConfig::KEYS_OF_WORKLOAD.iter().map(|key| key.name);
+    let of_workload = MaelstromConfig::KEYS_OF_WORKLOAD.iter();
+    let of_workload = of_workload.chain(FeatureConfig::KEYS).map(|key| key.name);
     let of_hosts = KEYS_OF_CLIENTS.into_iter().chain(KEYS_OF_MACHINES);
     effects.apply_to_cluster(of_workload.chain(of_hosts).chain(KEYS_OF_CLUSTER));
 }
