@@ -21,6 +21,8 @@ use super::process_group::{Pipes, ProcessGroup};
 use super::scratch::ScratchFolder;
 use super::usage::{MemoryShare, measure_processor_time};
 use super::{End, Guest, GuestFailure, Output, Turn, wire};
+#[cfg(target_os = "linux")]
+use super::{native::ParentReport, processor::Processor};
 use crate::base::SimDuration;
 
 /// The time after which a waiting turn looks for an interrupt.
@@ -54,7 +56,9 @@ pub(super) enum LaunchKind {
 }
 
 pub(super) struct ChildGuest {
-    process: ProcessGroup,
+    process: Arc<ProcessGroup>,
+    #[cfg(target_os = "linux")]
+    _processor: Option<std::rc::Rc<Processor>>,
     stdin: PipeWriter,
     stdout: Inbound,
     stderr: Inbound,
@@ -68,7 +72,7 @@ pub(super) struct ChildGuest {
     spins: SpinWatch,
     /// Both come after `process`, so that their folder is removed after the processes have ended.
     native: Option<(Greeting, KernelLink)>,
-    _scratch: Option<ScratchFolder>,
+    scratch: Option<ScratchFolder>,
 }
 
 /// Ends a wait in real time, also at an interrupt. No violation may follow from it.
@@ -124,34 +128,48 @@ impl ChildGuest {
             .map_err(|error| GuestFailure::CannotStart(error.to_string()))
     }
 
-    fn spawn(launch: Launch, turn_timeout: SimDuration) -> io::Result<Self> {
+    fn spawn(mut launch: Launch, turn_timeout: SimDuration) -> io::Result<Self> {
         let scratch = match launch.kind {
             LaunchKind::Plain | LaunchKind::Forked => Some(ScratchFolder::create()?),
             LaunchKind::Native(..) => None,
         };
 
-        let mut unsent = Vec::new();
-        let (mut process, pipes) = match launch.fork(scratch.as_ref())? {
-            Some(forked) => forked,
+        let (process, pipes) = match launch.fork(scratch.as_ref())? {
+            Some(forked) => {
+                launch.preamble = Arc::default();
+                forked
+            }
             None => {
-                unsent.extend_from_slice(&launch.preamble);
-
-                let mut command = launch.command;
+                let command = &mut launch.command;
                 command.envs(scratch.as_ref().map(|folder| ("TMPDIR", folder.path())));
                 ProcessGroup::spawn(command)?
             }
         };
 
-        if !matches!(launch.kind, LaunchKind::Plain) {
-            process.share_processor();
-        }
+        let mut guest = Self::adopt(launch, process, pipes, turn_timeout);
+        guest.scratch = scratch;
+        Ok(guest)
+    }
 
-        Ok(ChildGuest {
-            process,
+    /// `process` stands for the command of `launch`, and waits for its preamble.
+    pub(super) fn adopt(
+        launch: Launch,
+        process: ProcessGroup,
+        pipes: Pipes,
+        turn_timeout: SimDuration,
+    ) -> Self {
+        ChildGuest {
+            // In a plain program, several threads can run at a time.
+            #[cfg(target_os = "linux")]
+            _processor: (!matches!(launch.kind, LaunchKind::Plain))
+                .then(Processor::claim)
+                .flatten()
+                .inspect(|processor| processor.admit(process.pid())),
+            process: Arc::new(process),
             stdin: pipes.stdin,
             stdout: Inbound::new(pipes.stdout, matches!(launch.kind, LaunchKind::Native(..))),
             stderr: Inbound::new(pipes.stderr, false),
-            unsent,
+            unsent: launch.preamble.to_vec(),
             native: match launch.kind {
                 LaunchKind::Native(greeting, kernel) => Some((greeting, kernel)),
                 LaunchKind::Plain | LaunchKind::Forked => None,
@@ -162,8 +180,22 @@ impl ChildGuest {
             memory: MemoryShare::default(),
             next_measurement: Instant::now() + MEASUREMENT_INTERVAL,
             spins: SpinWatch::new(),
-            _scratch: scratch,
-        })
+            scratch: None,
+        }
+    }
+
+    #[cfg(target_os = "linux")]
+    pub(super) fn take_parent_report(&mut self) -> ParentReport {
+        let (greeting, _) = self.native.as_mut().expect("a parent is native");
+        std::mem::take(&mut greeting.parent)
+    }
+
+    /// Lets the process outlive its host, and serve other threads.
+    #[cfg(target_os = "linux")]
+    pub(super) fn release(mut self) -> Arc<ProcessGroup> {
+        self.native = None;
+        super::processor::release(self.process.pid());
+        Arc::clone(&self.process)
     }
 
     fn exchange_lines(&mut self, output: &mut Vec<Output>) -> Result<Option<u64>, GuestFailure> {

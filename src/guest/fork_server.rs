@@ -38,14 +38,21 @@ const MAX_SERVERS: usize = 32;
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Holds `None` if the server has failed to start.
-type Slot = Arc<OnceLock<Option<Arc<Server>>>>;
+type Slot = OnceLock<Option<Arc<Server>>>;
 
-/// The most recently used server comes last.
-static SERVERS: Mutex<Vec<(Recipe, Slot)>> = Mutex::new(Vec::new());
+static SERVERS: RecentSlots<Recipe, Slot> = RecentSlots::new(MAX_SERVERS);
+
+/// Keeps the processes that the threads of a sweep have forked last. A thread fills a slot without
+/// holding up the others.
+pub(super) struct RecentSlots<K, S> {
+    /// The most recently used slot comes last.
+    slots: Mutex<Vec<(K, Arc<S>)>>,
+    capacity: usize,
+}
 
 /// All that a fork inherits from its server.
 #[derive(Clone, PartialEq, Eq)]
-struct Recipe {
+pub(super) struct Recipe {
     program: OsString,
     arguments: Vec<OsString>,
     variables: Vec<(OsString, OsString)>,
@@ -73,7 +80,7 @@ pub(super) fn fork(
 ) -> Option<Box<dyn Leader>> {
     let recipe = Recipe::of(command);
     let start = || Server::start(&recipe, preamble).ok().map(Arc::new);
-    let server = find_slot(&recipe).get_or_init(start).clone()?;
+    let server = SERVERS.find(&recipe).get_or_init(start).clone()?;
 
     let request = [b"fork ", temporary_folder.as_os_str().as_bytes()].concat();
     let reply = server.ask(&request, &streams.each_ref().map(AsFd::as_fd))?;
@@ -84,28 +91,41 @@ pub(super) fn fork(
 
 /// Waits for the servers, so that the processor time of their nodes counts as that of atropos.
 pub(super) fn end_all() {
-    let mut servers = SERVERS.lock().unwrap_or_else(PoisonError::into_inner);
-    servers.clear();
+    SERVERS.clear();
 }
 
-fn find_slot(recipe: &Recipe) -> Slot {
-    let mut servers = SERVERS.lock().unwrap_or_else(PoisonError::into_inner);
-
-    let entry = match servers.iter().position(|(known, _)| known == recipe) {
-        Some(index) => servers.remove(index),
-        None => (recipe.clone(), Slot::default()),
-    };
-    if servers.len() == MAX_SERVERS {
-        servers.remove(0);
+impl<K: Clone + PartialEq, S: Default> RecentSlots<K, S> {
+    pub(super) const fn new(capacity: usize) -> Self {
+        RecentSlots {
+            slots: Mutex::new(Vec::new()),
+            capacity,
+        }
     }
 
-    let slot = Arc::clone(&entry.1);
-    servers.push(entry);
-    slot
+    pub(super) fn find(&self, key: &K) -> Arc<S> {
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+
+        let entry = match slots.iter().position(|(known, _)| known == key) {
+            Some(index) => slots.remove(index),
+            None => (key.clone(), Arc::default()),
+        };
+        if slots.len() == self.capacity {
+            slots.remove(0);
+        }
+
+        let slot = Arc::clone(&entry.1);
+        slots.push(entry);
+        slot
+    }
+
+    pub(super) fn clear(&self) {
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        slots.clear();
+    }
 }
 
 impl Recipe {
-    fn of(command: &Command) -> Self {
+    pub(super) fn of(command: &Command) -> Self {
         let variables = command.get_envs();
         let variables = variables.filter_map(|(name, value)| Some((name.into(), value?.into())));
 
@@ -133,7 +153,7 @@ impl Server {
             .stderr(Stdio::null())
             .process_group(0)
             .spawn()?;
-        super::processor::release(process.pid());
+        super::processor::release(Pid::from_child(&process));
 
         let mut server = Server {
             process,
@@ -152,17 +172,10 @@ impl Server {
     }
 
     fn ask(&self, request: &[u8], files: &[BorrowedFd<'_>]) -> Option<String> {
-        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))];
-        let mut extras = SendAncillaryBuffer::new(&mut space);
-        if !files.is_empty() {
-            extras.push(SendAncillaryMessage::ScmRights(files));
-        }
-
         let mut guard = self.socket.lock().unwrap_or_else(PoisonError::into_inner);
         let socket = guard.take()?;
 
-        let request = [IoSlice::new(request)];
-        retry_on_intr(|| sendmsg(&socket, &request, &mut extras, SendFlags::NOSIGNAL)).ok()?;
+        send_files(&socket, request, files).ok()?;
         let reply = receive(&socket).ok()?;
 
         *guard = Some(socket);
@@ -200,6 +213,23 @@ impl Leader for Fork {
     fn reap(&mut self) {
         self.ask("reap");
     }
+}
+
+/// Sends up to three files.
+pub(super) fn send_files(
+    socket: impl AsFd,
+    request: &[u8],
+    files: &[BorrowedFd<'_>],
+) -> io::Result<()> {
+    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))];
+    let mut extras = SendAncillaryBuffer::new(&mut space);
+    if !files.is_empty() {
+        extras.push(SendAncillaryMessage::ScmRights(files));
+    }
+
+    let request = [IoSlice::new(request)];
+    retry_on_intr(|| sendmsg(&socket, &request, &mut extras, SendFlags::NOSIGNAL))?;
+    Ok(())
 }
 
 fn receive(socket: &OwnedFd) -> io::Result<String> {

@@ -37,6 +37,7 @@ pub(crate) struct Host {
     /// When and where the user wants a copy of the files.
     copy: Option<(SimTime, PathBuf)>,
     start_of_run: SimTime,
+    client_starts: u64,
 }
 
 struct Running {
@@ -135,6 +136,7 @@ impl Host {
             },
             copy: None,
             start_of_run: SimTime::ZERO,
+            client_starts: 0,
             programs: Vec::new(),
             kernel: Rc::new(RefCell::new(kernel)),
             rules,
@@ -211,17 +213,64 @@ impl Host {
         config: &ServerConfig,
         seed: u64,
     ) {
+        self.replace_program(index, seed, |host| {
+            config.start(command, host.settings, host.link(index))
+        });
+    }
+
+    /// As `start`, for a program that begins by reading a line. It can be a fork of an earlier start.
+    pub(crate) fn start_client(
+        &mut self,
+        index: ProgramIndex,
+        command: &CommandLine,
+        config: &ServerConfig,
+        seed: u64,
+    ) {
+        #[cfg(not(target_os = "linux"))]
+        self.start(index, command, config, seed);
+
+        #[cfg(target_os = "linux")]
+        self.replace_program(index, seed, |host| {
+            let start = super::client_parents::ClientStart {
+                config,
+                command,
+                host: host.settings,
+                link: host.link(index),
+                wall_ns: host.time.wall_ns,
+                seed,
+                earlier_starts: host.client_starts,
+            };
+
+            let mut output = Vec::new();
+            let guest = start.execute(&mut output);
+
+            let lines = output.into_iter();
+            (host.events).extend(lines.map(|line| HostEvent::Output(index, line)));
+            guest
+        });
+        self.client_starts += 1;
+    }
+
+    pub(super) fn link(&self, program: ProgramIndex) -> KernelLink {
+        KernelLink {
+            kernel: Rc::clone(&self.kernel),
+            program,
+        }
+    }
+
+    fn replace_program(
+        &mut self,
+        index: ProgramIndex,
+        seed: u64,
+        start: impl FnOnce(&mut Self) -> Result<Box<dyn Guest>, GuestFailure>,
+    ) {
         self.kill(index);
         if self.programs.len() <= index {
             self.programs.resize_with(index + 1, || None);
             self.access(|devices| devices.programs = index + 1);
         }
 
-        let link = KernelLink {
-            kernel: Rc::clone(&self.kernel),
-            program: index,
-        };
-        match config.start(command, self.settings, link) {
+        match start(self) {
             Ok(guest) => {
                 self.programs[index] = Some(Running {
                     guest,

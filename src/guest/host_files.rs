@@ -13,6 +13,7 @@ use crate::base::{Address, ClientId, NodeId};
 const ENDINGS_OF_LOGS: [&str; 5] = [".log", ".err", ".out", ".dump", "/LOG"];
 const MAX_BYTES_OF_LOG: u64 = 1 << 20;
 const MAX_LOGS: usize = 16;
+const FOLDERS_IN_MEMORY: [&str; 2] = ["dev/shm", "tmp"];
 
 /// Writes the files from which the C library learns the user, and the addresses of all hosts.
 pub(super) fn write_system_files(
@@ -63,7 +64,7 @@ pub(super) fn write_system_files(
 
 /// `/dev/shm` and the host's own part of `/tmp` last as long as the kernel.
 pub(super) fn empty_folders_in_memory(kernel: &mut Kernel) -> io::Result<()> {
-    for name in ["dev/shm", "tmp"] {
+    for name in FOLDERS_IN_MEMORY {
         let folder = kernel.real_folder().join(SYSTEM_FOLDER).join(name);
         remove_folder(&folder)?;
         fs::create_dir_all(&folder)?;
@@ -71,6 +72,18 @@ pub(super) fn empty_folders_in_memory(kernel: &mut Kernel) -> io::Result<()> {
         kernel.folder.adopt(&folder, MEMORY_DEVICE)?;
     }
     Ok(())
+}
+
+/// False if the folders in which programs can write are empty. `own` is the real folder of the host.
+#[cfg(target_os = "linux")]
+pub(super) fn has_own_files(own: &Path) -> bool {
+    use super::kernel::{DATA, TEMPORARY};
+
+    let on_disk = [DATA, TEMPORARY].map(|name| own.join(name));
+    let in_memory = FOLDERS_IN_MEMORY.map(|name| own.join(SYSTEM_FOLDER).join(name));
+
+    let is_empty = |folder| fs::read_dir(folder).is_ok_and(|mut all| all.next().is_none());
+    !on_disk.into_iter().chain(in_memory).all(is_empty)
 }
 
 /// Each of `files` has its name and its real path. The text has a heading for each, as that of `tail`.

@@ -60,6 +60,17 @@ impl Inspection {
         });
     }
 
+    /// A program uses these files through the process of which it is a fork.
+    #[cfg(target_os = "linux")]
+    pub(super) fn report_files(used: &UsedFiles) {
+        USED_FILES.with_borrow_mut(|files| {
+            if let Some(files) = files {
+                files.started.extend(used.started.iter().cloned());
+                (files.loaded).extend(used.loaded.difference(&files.started).cloned());
+            }
+        });
+    }
+
     pub(super) fn find_current() -> Self {
         CURRENT.with_borrow(Clone::clone)
     }

@@ -9,6 +9,7 @@
 //! * `kernel` answers that library's requests about files and sockets. A [`Host`] runs the programs
 //!   of [`ServerConfig`] on one kernel, with the `host_files` of its system. Faults aim at its `moments`.
 //!   `wire` has what the library and the kernel agree on.
+//! * `client_parents` saves the start of a client of servers, as long as its `file_stamps` hold.
 //! * `usage` measures what native programs take of the real machine, and `inspection` looks into them.
 //!   `used_files` selects the real files that identify a build.
 //! * `log` keeps the lines of a program, and `clues` ranks them. `loose_json` splits its assertions.
@@ -25,7 +26,11 @@
 
 #[cfg(unix)]
 mod child;
+#[cfg(target_os = "linux")]
+mod client_parents;
 mod clues;
+#[cfg(unix)]
+mod file_stamps;
 #[cfg(target_os = "linux")]
 mod fork_server;
 mod host;
@@ -86,7 +91,10 @@ pub(crate) use wasm::announce_compilations;
 /// Call this function after the last run. The helpers would also end with the process.
 pub(crate) fn end_helper_processes() {
     #[cfg(target_os = "linux")]
-    fork_server::end_all();
+    {
+        fork_server::end_all();
+        client_parents::end_all();
+    }
 }
 
 /// Returns the bytes that the processes of all simulated hosts had at their last measurement.

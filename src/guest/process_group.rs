@@ -3,10 +3,10 @@
 use std::io::{self, PipeReader, PipeWriter};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command};
+use std::process::{Command, Stdio};
 use std::sync::Once;
 
-use rustix::io::ioctl_fionbio;
+use rustix::io::{ioctl_fionbio, retry_on_intr};
 use rustix::process::{
     Pid, Resource, Signal, WaitId, WaitIdOptions, getrlimit, kill_process, kill_process_group,
     setrlimit, waitid,
@@ -19,12 +19,10 @@ pub(super) struct ProcessGroup {
     leader: Box<dyn Leader>,
     #[cfg(target_os = "linux")]
     lifeline: Option<super::lifeline::Lifeline>,
-    #[cfg(target_os = "linux")]
-    processor: Option<std::rc::Rc<super::processor::Processor>>,
 }
 
 /// The first process of a group. It stays a zombie until `reap`, so that no other process gets its id.
-pub(super) trait Leader {
+pub(super) trait Leader: Send + Sync {
     fn pid(&self) -> Pid;
 
     fn find_end(&self) -> Option<End>;
@@ -62,13 +60,40 @@ impl Pipes {
 }
 
 impl ProcessGroup {
-    /// In a group of its own, the child does not get the Ctrl-C of the terminal.
-    pub(super) fn spawn(mut command: Command) -> io::Result<(Self, Pipes)> {
-        let (pipes, [stdin, stdout, stderr]) = Pipes::create()?;
-        command.stdin(stdin).stdout(stdout).stderr(stderr);
+    pub(super) fn spawn(command: &mut Command) -> io::Result<(Self, Pipes)> {
+        let (pipes, streams) = Pipes::create()?;
+        Ok((Self::spawn_with(command, streams)?, pipes))
+    }
 
-        let child = command.process_group(0).spawn()?;
-        Ok((Self::adopt(Box::new(child))?, pipes))
+    /// The stdin of the child is a socket, which can carry descriptors. Also returns a copy of its end.
+    #[cfg(target_os = "linux")]
+    pub(super) fn spawn_with_socket(
+        command: &mut Command,
+    ) -> io::Result<(Self, Pipes, std::os::unix::net::UnixStream)> {
+        let (mut pipes, [_, stdout, stderr]) = Pipes::create()?;
+        let (socket, stdin) = std::os::unix::net::UnixStream::pair()?;
+
+        socket.set_nonblocking(true)?;
+        pipes.stdin = OwnedFd::from(socket.try_clone()?).into();
+
+        let group = Self::spawn_with(command, [stdin.into(), stdout, stderr])?;
+        Ok((group, pipes, socket))
+    }
+
+    /// In a group of its own, the child does not get the Ctrl-C of the terminal.
+    fn spawn_with(
+        command: &mut Command,
+        [stdin, stdout, stderr]: [OwnedFd; 3],
+    ) -> io::Result<Self> {
+        command.stdin(stdin).stdout(stdout).stderr(stderr);
+        let child = command.process_group(0).spawn();
+
+        // Otherwise the command would keep the child's ends open.
+        command.stdin(Stdio::null());
+        command.stdout(Stdio::null());
+        command.stderr(Stdio::null());
+
+        Self::adopt(Box::new(Pid::from_child(&child?)))
     }
 
     /// `leader` already has a group of its own.
@@ -78,8 +103,6 @@ impl ProcessGroup {
             leader,
             #[cfg(target_os = "linux")]
             lifeline: None,
-            #[cfg(target_os = "linux")]
-            processor: None,
         };
 
         #[cfg(target_os = "linux")]
@@ -89,13 +112,9 @@ impl ProcessGroup {
         Ok(group)
     }
 
-    /// Call this function before the first turn, and only if one thread of the group runs at a time.
-    pub(super) fn share_processor(&mut self) {
-        #[cfg(target_os = "linux")]
-        if let Some(processor) = super::processor::Processor::claim() {
-            processor.admit(self.leader.pid());
-            self.processor = Some(processor);
-        }
+    #[cfg(target_os = "linux")]
+    pub(super) fn pid(&self) -> Pid {
+        self.leader.pid()
     }
 
     pub(super) fn find_end(&self) -> Option<End> {
@@ -103,7 +122,7 @@ impl ProcessGroup {
     }
 
     /// These calls fail only if the processes have ended. The leader may have left its group.
-    pub(super) fn kill(&mut self) {
+    pub(super) fn kill(&self) {
         let _ = kill_process_group(self.leader.pid(), Signal::KILL);
         let _ = kill_process(self.leader.pid(), Signal::KILL);
     }
@@ -116,9 +135,10 @@ impl Drop for ProcessGroup {
     }
 }
 
-impl Leader for Child {
+/// A child of this process.
+impl Leader for Pid {
     fn pid(&self) -> Pid {
-        Pid::from_child(self)
+        *self
     }
 
     fn find_end(&self) -> Option<End> {
@@ -130,7 +150,7 @@ impl Leader for Child {
     }
 
     fn reap(&mut self) {
-        let _ = self.wait();
+        let _ = retry_on_intr(|| waitid(WaitId::Pid(*self), WaitIdOptions::EXITED));
     }
 }
 

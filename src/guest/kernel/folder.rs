@@ -14,7 +14,7 @@ use crate::guest::wire::{
 };
 
 /// The working folder of a host.
-pub(in crate::guest) const DATA: &str = "data";
+pub(in crate::guest) const DATA: &str = crate::guest::wire::DATA_FOLDER;
 pub(in crate::guest) const TEMPORARY: &str = "tmp";
 
 /// A node of Maelstrom sees this much free space.

@@ -11,10 +11,14 @@
 //! | `call TEXT` | The program has made this system call. |
 //! | `spins` | A thread that `spins` has sent into the library sleeps. |
 //! | `detaches` | The first process has exited with the code 0, and others continue. |
+//! | `consults PATH`, `lists PATH` | A parent of clients has looked at this real file, or into this folder. |
+//! | `parks` | A parent has reached its first read of stdin, and waits for requests to fork. |
+//! | `unforkable REASON` | A parent has done something that its copies could not inherit, and ends. |
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use super::super::file_stamps::Reading;
 use super::super::{End, GuestFailure, Output};
 use super::command::Invocation;
 use super::executable::inspect_other_program;
@@ -34,6 +38,15 @@ pub(in crate::guest) struct Greeting {
     is_on_host: bool,
     /// False for a server, which has no input.
     must_read: bool,
+    pub(in crate::guest) parent: ParentReport,
+}
+
+/// What the library has reported about a parent of clients.
+#[derive(Default)]
+pub(in crate::guest) struct ParentReport {
+    pub(in crate::guest) paths: BTreeMap<PathBuf, Reading>,
+    /// `Ok` if the parent is parked, or else the reason against a fork. `None` until the library knows.
+    pub(in crate::guest) verdict: Option<Result<(), String>>,
 }
 
 impl Greeting {
@@ -52,6 +65,7 @@ impl Greeting {
             )),
             is_on_host,
             must_read: !is_on_host,
+            parent: ParentReport::default(),
         }
     }
 
@@ -77,6 +91,16 @@ impl Greeting {
             ("reads", "") => self.must_read = false,
             ("call", call) => output.push(Output::Call(call.to_owned())),
             ("detaches", "") => output.push(Output::Detaches),
+            ("consults", path) => {
+                let entry = self.parent.paths.entry(path.into());
+                entry.or_insert(Reading::Existence);
+            }
+            ("lists", path) => drop(self.parent.paths.insert(path.into(), Reading::Entries)),
+            ("parks", "") => self.parent.verdict = Some(Ok(())),
+            ("unforkable", reason) => {
+                self.parent.verdict = Some(Err(reason.to_owned()));
+                return Err(GuestFailure::Ended(reason.to_owned()));
+            }
             ("log" | "refused", _) => return Ok(false),
             _ => return self.demand_greeting().map(|()| false),
         }

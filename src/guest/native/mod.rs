@@ -34,7 +34,7 @@ use std::rc::Rc;
 use command::Invocation;
 use embedded::Embedded;
 pub(super) use executable::inspect_other_program;
-pub(super) use greeting::Greeting;
+pub(super) use greeting::{Greeting, ParentReport};
 pub(super) use spins::SpinWatch;
 
 use super::child::{Launch, LaunchKind};
@@ -93,6 +93,7 @@ pub(super) fn plan_launch(
         has_neighbours: false,
         has_input: true,
         lists_calls: Inspection::find_current().lists_calls,
+        is_parent: false,
         host_name: encode_name("localhost"),
         address: 0,
         monotonic_offset: UPTIME_OF_NODE.as_ns(),
@@ -127,6 +128,7 @@ pub(super) fn plan_launch_on_host(
         has_neighbours: host.name.as_node().is_some() && config.processes.len() > 1,
         has_input: host.name.as_node().is_none(),
         lists_calls: Inspection::find_current().lists_calls,
+        is_parent: false,
         host_name: encode_name(&host.name.to_string()),
         address: find_ip_address(host.name).to_bits(),
         monotonic_offset: host.monotonic_offset,

@@ -278,7 +278,7 @@ pub(crate) const IFA_F_PERMANENT: u8 = 0x80;
 pub(crate) const RT_SCOPE_UNIVERSE: u8 = 0;
 pub(crate) const RT_SCOPE_HOST: u8 = 254;
 
-// Memory (`man 2 mmap`, `msync`).
+// Memory (`man 2 mmap`, `madvise`, `msync`).
 pub(crate) const PROT_READ: usize = 1;
 pub(crate) const PROT_WRITE: usize = 2;
 pub(crate) const PROT_EXEC: usize = 4;
@@ -289,6 +289,8 @@ pub(crate) const MAP_ANONYMOUS: usize = 0x20;
 pub(crate) const MAP_NORESERVE: usize = 0x4000;
 pub(crate) const MAP_HUGETLB: usize = 0x4_0000;
 pub(crate) const MAP_FIXED_NOREPLACE: usize = 0x10_0000;
+pub(crate) const MADV_DONTFORK: i32 = 10;
+pub(crate) const MADV_WIPEONFORK: i32 = 18;
 pub(crate) const MS_ASYNC: i32 = 1;
 pub(crate) const MS_SYNC: i32 = 4;
 
@@ -426,6 +428,7 @@ pub(crate) const ROBUST_LIST_LIMIT: usize = 2_048;
 pub(crate) const CSIGNAL: usize = 0xff;
 pub(crate) const CLONE_VM: usize = 0x100;
 pub(crate) const CLONE_VFORK: usize = 0x4000;
+pub(crate) const CLONE_PARENT: usize = 0x8000;
 pub(crate) const CLONE_THREAD: usize = 0x0001_0000;
 pub(crate) const CLONE_SETTLS: usize = 0x0008_0000;
 pub(crate) const CLONE_PARENT_SETTID: usize = 0x0010_0000;

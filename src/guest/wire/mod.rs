@@ -60,6 +60,8 @@ pub(crate) const OWN_FOLDER: &str = "/atropos";
 pub(crate) const PROGRAM_FOLDER: &str = "/atropos/program/_/_/_/_/_/_";
 pub(crate) const WORKING_FOLDER: &str = "/atropos/here/_/_/_/_/_/_";
 
+/// The working folder of a host, within [`OWN_FOLDER`].
+pub(crate) const DATA_FOLDER: &str = "data";
 /// The folder within the real own folder that has `/proc`, `/sys`, `/dev/shm` and `/tmp`.
 pub(crate) const SYSTEM_FOLDER: &str = "system";
 /// The folder within that one that has a file for each segment of shared memory.
@@ -131,6 +133,8 @@ declare_structs! {
         /// False for a server, which gets no messages on stdin.
         has_input: bool,
         lists_calls: bool,
+        /// True if the program runs only up to its first read of stdin, to be forked there.
+        is_parent: bool,
         /// Ends with zeros.
         host_name: [u64; 2],
         /// The IPv4 address of the host.

@@ -154,7 +154,11 @@ impl ServerClient {
 
     fn boot(&mut self, ctx: &mut Context) {
         let host = self.deployment.create_host(ctx.id().into(), &self.config);
-        let uptime = draw_first_uptime(&mut ctx.random());
+        let uptime = match self.runs_tests() {
+            true => draw_first_uptime(&mut ctx.random()),
+            // All seeds share the parent of a client, which has read the monotonic clock.
+            false => SimDuration::from_secs(3_600 + u64::from(ctx.id().0 % 60) * 60),
+        };
 
         match host.and_then(|mut host| host.boot(uptime).map(|()| host)) {
             Ok(host) => self.host = Some(host),
@@ -184,9 +188,20 @@ impl ServerClient {
         let command = self.config.describe_client();
         let command = command.expect("the scenario has a client");
 
+        let start = match self.runs_tests() {
+            true => Host::start,
+            false => Host::start_client,
+        };
+
         if let Some(host) = &mut self.host {
             host.set_time(time, false);
-            host.start(PROGRAM, &command, &self.config, ctx.random().next_u64());
+            start(
+                host,
+                PROGRAM,
+                &command,
+                &self.config,
+                ctx.random().next_u64(),
+            );
         }
     }
 

@@ -4,6 +4,7 @@
 #![cfg(unix)]
 
 mod assertions;
+mod client_starts;
 mod commands;
 mod editions;
 mod erasures;

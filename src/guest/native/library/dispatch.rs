@@ -19,7 +19,7 @@ use crate::wire::linux::{O_CREAT, O_TRUNC};
 use crate::wire::{WHOLE_FILE, linux};
 use crate::{
     attributes, children, delivery, descriptors, epoll, exec, files, folders, futex, groups, host,
-    limits, locks, memory, opening, paths, pointer, processes, readiness, segments,
+    limits, locks, memory, opening, parking, paths, pointer, processes, readiness, segments,
     signal_descriptors, signals, sockets, status, syncs, threads, time, timers, transfers, user,
     watches,
 };
@@ -31,6 +31,10 @@ pub(crate) fn handle_call(call: &Call, context: &mut Context) -> Result {
             Errno::NOSYS,
         );
     };
+
+    if matches!(support, Support::Simulated | Support::Forwarded) && parking::is_parent() {
+        parking::check_call(name, call);
+    }
 
     let result = match support {
         Support::Simulated | Support::Forwarded | Support::Ignored => {

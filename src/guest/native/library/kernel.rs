@@ -13,12 +13,12 @@ use crate::pointer::{Buffer, Buffers};
 pub(crate) use crate::wire::Errno;
 use crate::wire::calls::numbers as nr;
 use crate::wire::linux::{
-    _LINUX_CAPABILITY_VERSION_3, ADDR_NO_RANDOMIZE, AF_UNIX, AT_FDCWD, F_DUPFD, F_DUPFD_CLOEXEC,
-    F_GETFD, F_GETFL, F_GETLK, F_GETSIG, F_OFD_GETLK, F_OFD_SETLK, F_SETFD, F_SETFL, F_SETLK,
-    F_SETSIG, FIONREAD, FUTEX_WAIT, FUTEX_WAKE, PATH_MAX, PR_CAPBSET_DROP, PR_GET_NAME,
-    PR_SET_NAME, PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TSC,
-    PR_SYS_DISPATCH_ON, PR_TSC_ENABLE, PR_TSC_SIGSEGV, SA_RESTORER, SECCOMP_MODE_FILTER,
-    SIG_SETMASK,
+    _LINUX_CAPABILITY_VERSION_3, ADDR_NO_RANDOMIZE, AF_UNIX, AT_FDCWD, CLONE_PARENT, F_DUPFD,
+    F_DUPFD_CLOEXEC, F_GETFD, F_GETFL, F_GETLK, F_GETSIG, F_OFD_GETLK, F_OFD_SETLK, F_SETFD,
+    F_SETFL, F_SETLK, F_SETSIG, FIONREAD, FUTEX_WAIT, FUTEX_WAKE, PATH_MAX, PR_CAPBSET_DROP,
+    PR_GET_NAME, PR_SET_NAME, PR_SET_NO_NEW_PRIVS, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH,
+    PR_SET_TSC, PR_SYS_DISPATCH_ON, PR_TSC_ENABLE, PR_TSC_SIGSEGV, SA_RESTORER,
+    SECCOMP_MODE_FILTER, SIG_SETMASK, SIGCHLD,
 };
 
 pub(crate) type Result<T = usize> = core::result::Result<T, Errno>;
@@ -131,6 +131,8 @@ integer_calls! {
     fn set_cycle_counter(is_readable: bool) = prctl[PR_SET_TSC, if is_readable { PR_TSC_ENABLE } else { PR_TSC_SIGSEGV }];
     /// The child continues with a copy of the memory, and of the calling thread.
     fn fork() = fork[];
+    /// As `fork`, but the new process has the same parent as this one.
+    fn fork_sibling() = clone[CLONE_PARENT | SIGCHLD as usize];
     fn kill(real_id: usize, signal: i32) = kill[real_id, signal];
     /// The descriptor becomes readable when the process has ended and has closed its files.
     fn open_process(real_id: usize) = pidfd_open[real_id, 0];
@@ -484,6 +486,26 @@ pub(crate) fn receive_message(
         control,
         flags,
     })
+}
+
+/// Waits in real time for one byte with three descriptors. Returns `None` at the end of the socket.
+pub(crate) fn receive_descriptors(socket: i32) -> Option<[i32; 3]> {
+    /// `struct cmsghdr`
+    const HEADER_BYTES: usize = 16;
+
+    let mut byte = 0u8;
+    // SAFETY: the byte outlives the buffer.
+    let buffers = unsafe { Buffer::new(address_of_mut(&mut byte), 1) }.into();
+
+    let received = loop {
+        match receive_message(socket, &buffers, 2 * HEADER_BYTES, 0) {
+            Err(Errno::INTR) => {}
+            result => break result.ok()?,
+        }
+    };
+
+    let (numbers, _) = received.control.get(HEADER_BYTES..)?.as_chunks();
+    Some(numbers.first_chunk()?.map(i32::from_le_bytes))
 }
 
 /// Returns the name of the process, with zeros after it.

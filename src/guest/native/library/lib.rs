@@ -18,6 +18,7 @@
 //! * `wire/calls.rs` declares each call and names its handler. Start reading there.
 //! * `model` has the scheduler, the clock and the other logic. It is safe code without system calls.
 //! * `start` prepares a process, and `state` holds what the library knows about it.
+//! * `parking` stops a client at its first read, and forks it for each start.
 //! * `loader` maps a static executable, and `go` adapts the runtime of Go.
 //! * `traps`, `vdso` and `hooks` are the entries from the program. A trap works on one of the `stacks`,
 //!   and returns to its `context`, or to a handler of `delivery`.
@@ -75,6 +76,7 @@ mod memory;
 #[forbid(unsafe_code)]
 mod model;
 mod opening;
+mod parking;
 mod paths;
 #[allow(unsafe_code)]
 mod pointer;

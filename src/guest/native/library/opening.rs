@@ -19,7 +19,7 @@ use crate::wire::linux::{
     O_NONBLOCK, O_PATH, O_RDONLY, O_SYNC, O_TRUNC, O_WRONLY,
 };
 use crate::wire::{OWN_FOLDER, SDK_FILE, SDK_FOLDER, requests};
-use crate::{host, readiness, threads};
+use crate::{host, parking, readiness, threads};
 
 /// With these flags, a real descriptor would wait for the real disk. It has `O_NOATIME` instead, and
 /// a bit for each of them in the number of `F_SETSIG`. So they follow it through `dup`, `fork` and `exec`.
@@ -70,6 +70,10 @@ pub(crate) fn creat(place: &Place, mode: u32) -> Result {
 }
 
 pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
+    if parking::is_parent() {
+        parking::check_open(place, flags);
+    }
+
     let system_file = place.system_file.as_ref();
     if let Some(result) = system_file.and_then(|file| file.open(flags)) {
         return result.map(|opened| opened as usize);

@@ -17,7 +17,7 @@ use crate::state::{Process, with};
 use crate::system_files::{self, SystemFile, remove_thread};
 use crate::wire::SYSTEM_FOLDER;
 use crate::wire::linux::{AT_FDCWD, AT_SYMLINK_NOFOLLOW, O_PATH, PATH_MAX};
-use crate::{host, link};
+use crate::{host, link, parking};
 
 const ANCHORS: [Anchor; 3] = [Anchor::Own, Anchor::Program, Anchor::Working];
 
@@ -74,12 +74,16 @@ impl Place {
             }
         };
 
-        Place {
+        let place = Place {
             folder,
             path,
             given: Some(given.to_vec()),
             system_file,
+        };
+        if parking::is_parent() {
+            parking::check_place(&place);
         }
+        place
     }
 
     pub(crate) fn of_descriptor(descriptor: i32) -> Place {
@@ -135,6 +139,23 @@ impl Place {
         let separator = if path.is_empty() { &b""[..] } else { b"/" };
         terminate(&[name_descriptor(self.folder).to_bytes(), separator, path].concat())
     }
+
+    /// Returns a path that means the same to the simulator. The file need not exist.
+    pub(crate) fn find_real_name(&self) -> Result<Vec<u8>> {
+        let path = self.without_folder();
+        let path = path.to_bytes();
+
+        let Some(rest) = path.strip_prefix(b"/proc/thread-self/fd/") else {
+            return match path.starts_with(b"/") {
+                true => Ok(path.to_vec()),
+                false => Ok([&read_real_working_folder()?, &b"/"[..], path].concat()),
+            };
+        };
+
+        let digits = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
+        let folder = system_files::parse_number(&rest[..digits]).ok_or(Errno::BADF)?;
+        Ok([&read_real_name(folder.cast_signed())?, &rest[digits..]].concat())
+    }
 }
 
 /// Servers have fixed names in `/tmp`, as for their sockets. But users keep programs there too, so a host
@@ -169,8 +190,11 @@ fn choose_route(folder: &[u8], path: &[u8], is_on_host: bool) -> Route {
 
 /// Translates a path that the kernel keeps, or that the loader follows.
 pub(crate) fn translate(path: &[u8]) -> CString {
-    let is_on_host = host::is_simulated();
+    translate_for(path, host::is_simulated())
+}
 
+/// Needs no state of the library.
+pub(crate) fn translate_for(path: &[u8], is_on_host: bool) -> CString {
     match path
         .starts_with(b"/")
         .then(|| choose_route(b"/", path, is_on_host))

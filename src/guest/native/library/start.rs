@@ -416,7 +416,7 @@ fn connect_descriptors(library: &CStr) -> Result {
     kernel::set_status_flags(link::STDIN_WRITER, O_NONBLOCK)
 }
 
-fn open_anchors(setup: &Setup) -> Result<()> {
+pub(crate) fn open_anchors(setup: &Setup) -> Result<()> {
     let folders = [
         (Anchor::Own, &setup.own_folder[..]),
         (Anchor::Program, &setup.program_folder),
@@ -456,31 +456,16 @@ fn create_first_legacy(setup: Setup) -> Result<Legacy> {
     })
 }
 
-/// Reads the first turn. An unchanged program cannot use the records before it.
 fn read_node(setup: &Setup, link: &mut Link) -> Result<Node> {
     let find_device =
         |path| kernel::get_status_at(AT_FDCWD, path, 0).map_or(u64::MAX, |one| one.device);
 
-    let own_folder = kernel::get_file_status(Anchor::Own.descriptor())?;
     let mut node = Node {
-        settings: setup.settings,
-        real_start: own_folder.changed[0].cast_unsigned(),
-        own_folder: own_folder.identity(),
         real_user: kernel::get_real_user()? as u32,
         machine_devices: [c"/proc/self", c"/sys/kernel"].map(find_device),
-        clock: Clock::new(setup.settings.monotonic_offset.cast_signed()),
         ..Node::default()
     };
-
-    loop {
-        if let Some(turn) = Turn::parse(&link.read_line())
-            && let Input::Start { seed } = turn.input
-        {
-            node.clock.begin_turn(turn.monotonic, turn.wall);
-            node.entropy = Random(seed);
-            break;
-        }
-    }
+    join_host(&mut node, setup, link)?;
 
     node.last_id = (MIN_PROCESS_ID + node.entropy.below(PROCESS_IDS)) as u32;
 
@@ -491,10 +476,30 @@ fn read_node(setup: &Setup, link: &mut Link) -> Result<Node> {
     first.id = id;
     first.group = leader;
     first.session = leader;
-    first.real_id = kernel::get_real_process_id()? as u32;
 
     for (descriptor, identity) in (0..).zip(&mut node.streams) {
         *identity = kernel::get_file_status(descriptor)?.identity();
     }
     Ok(node)
+}
+
+/// Reads the first turn. An unchanged program cannot use the records before it.
+pub(crate) fn join_host(node: &mut Node, setup: &Setup, link: &mut Link) -> Result<()> {
+    let own_folder = kernel::get_file_status(Anchor::Own.descriptor())?;
+
+    node.settings = setup.settings;
+    node.real_start = own_folder.changed[0].cast_unsigned();
+    node.own_folder = own_folder.identity();
+    node.clock = Clock::new(setup.settings.monotonic_offset.cast_signed());
+    node.family.members[FIRST].real_id = kernel::get_real_process_id()? as u32;
+
+    loop {
+        if let Some(turn) = Turn::parse(&link.read_line())
+            && let Input::Start { seed } = turn.input
+        {
+            node.clock.begin_turn(turn.monotonic, turn.wall);
+            node.entropy = Random(seed);
+            return Ok(());
+        }
+    }
 }

@@ -26,7 +26,7 @@ use crate::segments::Attachment;
 use crate::system_files::LastSystemFile;
 use crate::threads::{Thread, Threads};
 use crate::wire::image::Image;
-use crate::wire::linux::{IN_ALL_EVENTS, MAP_SHARED, PROT_READ, PROT_WRITE, SIGRTMAX};
+use crate::wire::linux::{IN_ALL_EVENTS, MAP_FIXED, MAP_SHARED, PROT_READ, PROT_WRITE, SIGRTMAX};
 use crate::wire::{self, Field, Identity, Inode, Settings, Signal, Slot, declare_structs};
 
 /// The file of a node begins with `Shared`, and then has what outlasts `execve`. Another size would move
@@ -123,6 +123,7 @@ pub(crate) struct Node {
     pub(crate) family: Family,
     pub(crate) last_id: ThreadId,
     pub(crate) calls: CallMeter,
+    pub(crate) calls_of_parent: u32,
     /// The pipes that are stdin, stdout and stderr.
     pub(crate) streams: [Identity; 3],
     /// The real time at which the node got its own folder, in seconds.
@@ -190,6 +191,23 @@ impl Process {
         if self.node.settings.is_on_host {
             self.node.announced_changes.get_or_insert_default();
         }
+    }
+
+    /// Gives a fork a copy of the node, at the same address.
+    pub(crate) fn unshare_node(&mut self) -> kernel::Result<()> {
+        let mut bytes = alloc::vec![0; SHARED_BYTES];
+        kernel::read_at(link::NODE_FILE, &mut bytes, 0)?;
+
+        let file = kernel::create_memory_file(false)?;
+        kernel::write_at(file, &bytes, 0)?;
+        kernel::duplicate(file, link::NODE_FILE)?;
+        kernel::close(file)?;
+
+        let start = core::ptr::from_ref(self.batons).addr() - core::mem::offset_of!(Shared, batons);
+        let rules = [PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED];
+
+        // SAFETY: the new pages have the content of the old ones, so all references stay valid.
+        unsafe { kernel::map(start..start + SHARED_BYTES, rules, (link::NODE_FILE, 0)) }.map(drop)
     }
 
     pub(crate) fn member(&mut self) -> &mut Member {

@@ -6,7 +6,6 @@
 use alloc::format;
 use alloc::vec::Vec;
 
-use crate::host;
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::{ExtendedStatus, FileStatus, FileSystemStatus, FileType, Time};
 use crate::link::{self, request_file};
@@ -26,6 +25,7 @@ use crate::wire::{
     self, DiskSpace, Identity, Inode, MEMORY_BYTES, MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER,
     USER, requests,
 };
+use crate::{host, parking};
 
 const BLOCK_BYTES: u64 = 4_096;
 const SECTOR_BYTES: u64 = 512;
@@ -202,7 +202,6 @@ pub(crate) fn statfs(place: &Place, target: Pointer<'_, FileSystemStatus>) -> Re
 
 /// The real descriptor keeps the position.
 pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
-    const CHUNK_BYTES: usize = 32 << 10;
     /// Elsewhere, the inode of an entry is only a hash, because interpreters list many large folders.
     const OWN_FOLDERS: [&[u8]; 3] = [b"/atropos/data", b"/atropos/tmp", b"/dev/shm"];
 
@@ -214,12 +213,10 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
         return Ok(0);
     }
 
-    kernel::seek(folder, 0, SEEK_SET)?;
-    let mut all = Vec::new();
-    let mut chunk = alloc::vec![0; CHUNK_BYTES];
-    while let size @ 1.. = kernel::read_folder(folder, &mut chunk)? {
-        all.extend_from_slice(&chunk[..size]);
+    if parking::is_parent() {
+        parking::report_listing(folder);
     }
+    let mut all = read_records(folder)?;
 
     let name = with(|process| process.name_folder(folder)).unwrap_or_default();
     if name == b"/" {
@@ -248,6 +245,20 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
         listing::set_inodes(&mut records, &|entry| find_inode(folder, entry));
     }
     buffer.write(&records)
+}
+
+/// Returns all records of the real `getdents64`.
+pub(crate) fn read_records(folder: i32) -> Result<Vec<u8>> {
+    const CHUNK_BYTES: usize = 32 << 10;
+
+    kernel::seek(folder, 0, SEEK_SET)?;
+    let mut all = Vec::new();
+    let mut chunk = alloc::vec![0; CHUNK_BYTES];
+
+    while let size @ 1.. = kernel::read_folder(folder, &mut chunk)? {
+        all.extend_from_slice(&chunk[..size]);
+    }
+    Ok(all)
 }
 
 fn find_inode(folder: i32, name: &[u8]) -> Option<u64> {

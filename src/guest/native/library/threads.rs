@@ -16,7 +16,7 @@ use crate::stacks::Stack;
 use crate::state::{Process, with};
 use crate::structures::{CloneRequest, RobustList, Word};
 use crate::wire::linux::{ARCH_GET_FS, ARCH_SET_FS, ARCH_SET_GS};
-use crate::{descriptors, futex, processes, signals, traps, turns};
+use crate::{descriptors, futex, parking, processes, signals, traps, turns};
 
 /// Their stacks take half of the library's heap.
 const MAX_THREADS: usize = 8_192;
@@ -126,6 +126,11 @@ impl Process {
         let now = self.node.clock.now;
         if !self.node.settings.is_on_host {
             return self.node.calls.count(now).filter(|_| self.can_end_loop());
+        }
+
+        // The forks of a parent begin at the time 0, so its calls must take none.
+        if self.node.settings.is_parent {
+            return None;
         }
 
         let thread = self.threads.by_id.get_mut(&self.scheduler.running());
@@ -307,6 +312,10 @@ pub(crate) fn suspend_spinning_thread(sleep: u64) {
 }
 
 pub(crate) fn create_thread(request: &CloneRequest, context: &Context) -> Result {
+    if parking::is_parent() {
+        parking::give_up(format_args!("starts a thread"));
+    }
+
     let stack = with(|process| match process.threads.by_id.len() {
         MAX_THREADS.. => None,
         _ => process.threads.spare_stacks.pop().or_else(Stack::new),

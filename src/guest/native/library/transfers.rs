@@ -12,7 +12,7 @@ use crate::wire::linux::{
     O_ACCMODE, O_APPEND, O_DSYNC, O_NONBLOCK, O_RDONLY, O_SYNC, PIPE_BUF, POLLERR, RWF_APPEND,
     RWF_DSYNC, RWF_HIPRI, RWF_NOWAIT, RWF_SYNC, SEEK_CUR, SEEK_SET,
 };
-use crate::{files, readiness, signal_descriptors, signals, watches};
+use crate::{files, parking, readiness, signal_descriptors, signals, watches};
 
 /// About the time of a real write. Two messages thus never have the same microsecond.
 const TIME_OF_WRITE: u64 = 2 * MICROSECOND;
@@ -179,6 +179,10 @@ fn decode_offset(offset: i64) -> Result<Option<u64>> {
 }
 
 fn read_stream(descriptor: i32, kind: Kind, buffers: &Buffers<'_>) -> Result {
+    if kind == Kind::Stdin && parking::is_parent() {
+        parking::park();
+    }
+
     // The writing end of a pipe would never become readable.
     let interest = Interest::to_read(descriptor);
     if kernel::poll(&mut [interest]) == 0 {

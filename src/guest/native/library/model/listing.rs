@@ -28,23 +28,26 @@ pub(crate) fn create_record(name: &[u8]) -> Vec<u8> {
     record
 }
 
+/// Returns each record of `getdents64` after its name.
+pub(crate) fn split_records(mut listing: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
+    core::iter::from_fn(move || {
+        let size = u16::from_le_bytes([*listing.get(SIZE)?, listing[SIZE + 1]]);
+        let record = listing.split_off(..usize::from(size))?;
+
+        Some((record[NAME..].split(|byte| *byte == 0).next()?, record))
+    })
+}
+
 /// `listing` has all records of `getdents64`. Returns the visible ones behind `position` that fit into
 /// `limit` bytes, and the next position. Returns `None` if the next record does not fit.
 pub(crate) fn select_records(
-    mut listing: &[u8],
+    listing: &[u8],
     position: u64,
     limit: usize,
     is_visible: &dyn Fn(&[u8]) -> bool,
 ) -> Option<(Vec<u8>, u64)> {
-    let mut records = Vec::new();
-    while !listing.is_empty() {
-        let size = u16::from_le_bytes([listing[SIZE], listing[SIZE + 1]]);
-        let (record, rest) = listing.split_at(size.into());
-        let name = record[NAME..].split(|byte| *byte == 0).next()?;
-
-        records.push((hash_name(name), name, record));
-        listing = rest;
-    }
+    let records = split_records(listing).map(|(name, record)| (hash_name(name), name, record));
+    let mut records = Vec::from_iter(records);
 
     records.retain(|(hash, name, _)| *hash > position && is_visible(name));
     records.sort_unstable();
