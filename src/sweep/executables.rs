@@ -4,6 +4,7 @@
 //! the folder of the scenario begins with `./`, and any other file has its absolute path.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::fs::{self, File};
 use std::hash::Hasher;
 use std::io::Read;
@@ -26,7 +27,7 @@ impl Executables {
 
         let mut executables = Executables::default();
         for path in files.started.union(&files.loaded) {
-            executables.add_file(name_executable(path, home), path);
+            executables.add_file(recall_name(path, home), path);
         }
         (result, executables)
     }
@@ -120,6 +121,21 @@ fn identify_library(name: &str) -> Option<(&str, &str)> {
         "jar" => Some((&stem[..dashes.find(is_version).unwrap_or(stem.len())], kind)),
         _ => None,
     }
+}
+
+/// A client of Python loads hundreds of files in each seed, and each name takes a search of `PATH`.
+fn recall_name(path: &Path, home: &Path) -> String {
+    /// The path, the version of its file, and the folder of the scenario.
+    type Key = (OsString, String, OsString);
+    static KNOWN: Mutex<BTreeMap<Key, String>> = Mutex::new(BTreeMap::new());
+
+    let Some(version) = describe_version_of_file(path) else {
+        return name_executable(path, home);
+    };
+
+    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+    let name = known.entry((path.into(), version, home.into()));
+    name.or_insert_with(|| name_executable(path, home)).clone()
 }
 
 fn name_executable(path: &Path, home: &Path) -> String {

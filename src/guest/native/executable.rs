@@ -15,6 +15,7 @@ use crate::guest::wire::linux::{DT_STRSZ, DT_STRTAB, PT_DYNAMIC, PT_INTERP, PT_L
 /// The path of the loader and the dynamic section are shorter.
 const MAX_SEGMENT_BYTES: u64 = 4_096;
 const MAX_NAMES_BYTES: u64 = 1 << 20;
+const MIN_LARGE_BYTES: u64 = 1 << 20;
 /// The end of symbols such as `__asan_init` and `__tsan_init`.
 const SANITIZER_SYMBOL: &[u8] = b"san_init\0";
 /// The loaders of glibc and musl offer this function to debuggers.
@@ -27,9 +28,10 @@ type Version = (u64, u64, u64, [i64; 2]);
 
 /// The error names the file and the remedy.
 pub(super) fn inspect_executable(path: &Path) -> Result<Image, String> {
-    /// The tables of a server in Go have megabytes, and a sweep starts it thousands of times.
-    static WITH_HOOKS: Mutex<BTreeMap<Version, Image>> = Mutex::new(BTreeMap::new());
-    let lock = || WITH_HOOKS.lock().expect("no holder panics");
+    /// The tables of an interpreter or of a server in Go are long, and a sweep starts it thousands
+    /// of times.
+    static LARGE: Mutex<BTreeMap<Version, Image>> = Mutex::new(BTreeMap::new());
+    let lock = || LARGE.lock().expect("no holder panics");
 
     let version = fs::metadata(path).ok().map(|file| {
         let changed = [file.ctime(), file.ctime_nsec()];
@@ -42,7 +44,7 @@ pub(super) fn inspect_executable(path: &Path) -> Result<Image, String> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let image = read_image(path).map_err(|problem| format!("`{name}` {problem}"))?;
 
-    if let Some(version) = version.filter(|_| !image.hooks.is_empty()) {
+    if let Some(version) = version.filter(|(_, _, size, _)| *size >= MIN_LARGE_BYTES) {
         lock().insert(version, image.clone());
     }
     Ok(image)
