@@ -139,6 +139,8 @@ pub(super) fn plan_launch_on_host(
 
     // Python would try to write its caches beside its modules.
     launch.command.env("PYTHONDONTWRITEBYTECODE", "1");
+    // Idle threads of .NET would spin for a time that no clock of the simulation sees.
+    (launch.command).env("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0");
     launch.command.envs(SdkOutput::list_variables());
 
     let variables = config.environment.iter().chain(&line.variables);

@@ -47,3 +47,21 @@ fn preempted_allocator_can_hold_a_lock_that_only_spins() {
     assert!(log.contains("a thread polls without waiting"), "{log}");
     assert!(log.contains("exited with the code 0"), "{log}");
 }
+
+#[test]
+fn spinning_yields_make_few_calls_but_let_others_run() {
+    let Some(folder) = open_cases() else { return };
+    compile(&folder, "yields.c -o yields");
+    write_scenario(&folder, "yields", "servers.preemption = false");
+
+    let trace = folder.atropos("replay test.toml --calls --node n0");
+    let trace = trace.with(VALID).out;
+
+    let log = read_log(&folder);
+    let (_, rest) = log.split_once("yields: ").expect("the threads end");
+    let yields: usize = rest.lines().next().unwrap().parse().unwrap();
+
+    let calls = trace.matches("sched_yield()").count();
+    assert!((1..yields / 10).contains(&calls), "{calls} of {yields}");
+    assert!(!log.contains("a thread polls without waiting"), "{log}");
+}

@@ -1,15 +1,17 @@
-//! Replaces the few functions of other libraries that matter although they make no system call, and
-//! looks into the C library's buffer of stdout.
+//! Replaces the few functions of other libraries that matter although they make no system call, or
+//! that make too many. Also looks into the C library's buffer of stdout.
 //!
 //! If a program starts through `ld.so`, that loader preloads a second copy of the library. The program
 //! calls the hooks of this copy, which only passes them on to the running one.
 
+use core::arch::asm;
 use core::ffi::{CStr, c_char, c_int, c_void};
 use core::sync::atomic::{AtomicPtr, Ordering};
 
 use crate::model::scheduler::Checkpoint;
 use crate::model::spin::Poll;
 use crate::state::{self, with};
+use crate::wire::calls::numbers;
 use crate::wire::linux::RTLD_NEXT;
 use crate::{kernel, threads};
 
@@ -41,6 +43,7 @@ struct Handlers {
     allocate: fn(),
     lock: fn(),
     spin: fn(),
+    skips_yield: fn() -> bool,
     draw: fn() -> u32,
 }
 
@@ -59,6 +62,13 @@ static OWN_HANDLERS: Handlers = Handlers {
     },
     spin: || {
         let _ = threads::yield_now();
+    },
+    // Fewer yields would change the stored seeds of Maelstrom's nodes.
+    skips_yield: || {
+        state::is_started()
+            && with(|process| {
+                process.node.settings.is_on_host && process.running_thread().spin.skips_yield()
+            })
     },
     draw: || with(|process| process.node.entropy.next() as u32),
 };
@@ -142,6 +152,18 @@ unsafe extern "C" fn pthread_spin_lock(lock: usize) -> c_int {
     // SAFETY: `pthread_spin_trylock` has the signature of this hook, and gets its argument.
     while unsafe { TRY_LOCK.call::<c_int>(lock) } != 0 {
         (find_handlers().spin)();
+    }
+    0
+}
+
+/// Thread pools yield dozens of times before each wait, and each trap takes microseconds.
+#[unsafe(no_mangle)]
+extern "C" fn sched_yield() -> c_int {
+    if !(find_handlers().skips_yield)() {
+        // SAFETY: the call touches no memory, and is trapped like that of the C library.
+        unsafe {
+            asm!("syscall", inout("rax") numbers::sched_yield => _, out("rcx") _, out("r11") _);
+        }
     }
     0
 }

@@ -22,6 +22,10 @@ const TIME_OF_FAST_READING: u64 = 25;
 /// So many calls of `getcpu` without any poll between them are such a measurement. .NET makes it
 /// during its start, when the slow readings can be over.
 const MEASURED_QUERIES: u32 = 1 << 16;
+/// After so many yields without a wait or a message, a thread spins.
+const YIELDS_BEFORE_SPIN: u32 = 2;
+/// Then one of so many yields has an effect. Linux ignores most too, if other threads have processors.
+const YIELDS_PER_EFFECT: u32 = 32;
 
 /// A system call with the computation before it. Measured on Linux as processor time per call: 0.4 µs for
 /// `dd bs=1`, 1.4 µs for `find`, 12 µs for a shell script, and 23 µs for the boot of Erlang.
@@ -51,6 +55,8 @@ pub(crate) struct SpinDetector {
     paid_calls: u32,
     /// The calls of `getcpu` since the last poll.
     processor_queries: u32,
+    /// The calls of the function `sched_yield` since the last wait or message.
+    yields: u32,
 }
 
 impl SpinDetector {
@@ -92,8 +98,15 @@ impl SpinDetector {
         }
     }
 
+    /// Counts a yield. Returns true if it should return at once, and does not count as a poll.
+    pub(crate) fn skips_yield(&mut self) -> bool {
+        self.yields = self.yields.wrapping_add(1);
+        self.yields > YIELDS_BEFORE_SPIN && !self.yields.is_multiple_of(YIELDS_PER_EFFECT)
+    }
+
     /// The thread has read or written a message.
     pub(crate) fn on_progress(&mut self) {
+        self.yields = 0;
         self.weight = 0;
         self.next_sleep = self.next_sleep.and(Some(MIN_SLEEP));
     }
