@@ -9,13 +9,14 @@
 //! | further settings of a scenario | the field `Scenario::variants` |
 //! | further results of a run | the field `Outcome::injections` |
 //! | the version of the search in a seed | a [`Fork`] at time zero |
+//! | a trial cut in a seed | a [`Fork`] after the end of time |
 //! | the faults `kill` and `shutdown` | an [`Action::Admin`] with a reserved command |
 //! | an attribute `#[draw]` | a [`Variation`] without values |
 //! | the version of a variation, and its use for large data | reserved names in its lists of faults |
 //! | the meaning of a key, and so the kind of a protocol's nodes | its name, kind and documentation |
 
 use crate::base::keys::{Key, KeyKind, Target, Variation, VariedValue};
-use crate::base::{Fork, ForkedSeed, Seed, SimTime};
+use crate::base::{Fork, ForkedSeed, Seed, SimTime, Survivors, TrialCut};
 use crate::faults::{Action, FaultAction};
 use crate::guest::ServerConfig;
 use crate::run::{Outcome, PrivateOutcome};
@@ -41,13 +42,53 @@ impl Outcome {
     }
 }
 
+/// No run reaches this time. Above it, a time has the form of a cut in its upper half, and its
+/// position in the lower one.
+const TIME_OF_CUTS: u64 = 0xffff_fffc << 32;
+
 impl Fork {
-    /// Separates the version of the search from the changes of the seed.
+    /// Returns the version of the search, and the changes of the seed.
     pub(crate) fn split_version(forks: &[Fork]) -> (Option<u64>, &[Fork]) {
-        match forks {
+        match Fork::omit_cuts(forks) {
             [first, changes @ ..] if first.at == SimTime::ZERO => (Some(first.seed.0), changes),
             changes => (None, changes),
         }
+    }
+
+    pub(crate) fn list_cuts(forks: &[Fork]) -> Vec<TrialCut> {
+        forks.iter().filter_map(Fork::decode_cut).collect()
+    }
+
+    fn omit_cuts(forks: &[Fork]) -> &[Fork] {
+        &forks[..forks.partition_point(|fork| fork.decode_cut().is_none())]
+    }
+
+    fn encode_cut(cut: TrialCut) -> Fork {
+        let (form, position, number) = match cut {
+            TrialCut::Kill { change } => (0, change, 0),
+            TrialCut::Power { point, survivors } => match survivors {
+                Survivors::Numbered(number) => (1, point, number),
+                Survivors::Random(number) => (2, point, number),
+            },
+        };
+
+        Fork {
+            at: SimTime::from_ns(TIME_OF_CUTS + (form << 32) + u64::from(position)),
+            seed: Seed(number),
+        }
+    }
+
+    fn decode_cut(&self) -> Option<TrialCut> {
+        let code = self.at.as_ns().checked_sub(TIME_OF_CUTS)?;
+        let (point, Seed(number)) = (code as u32, self.seed);
+
+        let survivors = match code >> 32 {
+            0 => return Some(TrialCut::Kill { change: point }),
+            1 => Survivors::Numbered(number),
+            2 => Survivors::Random(number),
+            _ => return None,
+        };
+        Some(TrialCut::Power { point, survivors })
     }
 }
 
@@ -64,10 +105,23 @@ impl ForkedSeed {
             at: SimTime::ZERO,
             seed: Seed(version),
         });
+        let rest = &self.forks[usize::from(self.version().is_some())..];
         ForkedSeed {
             seed: self.seed,
-            forks: [first.as_slice(), self.changes()].concat(),
+            forks: [first.as_slice(), rest].concat(),
         }
+    }
+
+    pub(crate) fn list_cuts(&self) -> Vec<TrialCut> {
+        Fork::list_cuts(&self.forks)
+    }
+
+    /// Replaces or removes the trial cuts.
+    pub(crate) fn with_cuts(&self, cuts: &[TrialCut]) -> Self {
+        let mut seed = ForkedSeed::new(self.seed, Fork::omit_cuts(&self.forks));
+        seed.forks
+            .extend(cuts.iter().copied().map(Fork::encode_cut));
+        seed
     }
 
     pub(crate) fn changes(&self) -> &[Fork] {

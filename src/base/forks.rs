@@ -5,12 +5,13 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::keys::parse_duration;
-use super::{Seed, SimDuration, SimTime};
+use super::{Seed, SimDuration, SimTime, TrialCut};
 
 /// A change of the seed during a run. All random choices from the time `at` on depend on `seed`
 /// instead of the earlier seed.
 ///
 /// A fork at time zero changes no seed. It holds the [version](ForkedSeed::version) of the search.
+/// Nor does one after the end of time, which holds a trial cut of real servers, as in `0x2a+cut57`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Fork {
     /// The simulated time of the change.
@@ -85,7 +86,7 @@ impl FromStr for ForkedSeed {
             forked = forked.with_version(Some(parse_version(version)?));
         }
 
-        for fork in forks {
+        while let Some(fork) = forks.next_if(|part| !TrialCut::is_meant_by(part)) {
             let expected =
                 || format!("`{fork}` is not a fork: expected SEED@TIME, as in 0x2a+0x77@1.5s");
             let (seed, time) = fork
@@ -109,13 +110,18 @@ impl FromStr for ForkedSeed {
             });
         }
 
-        match forked.changes().len() {
-            count if count > Self::MAX_FORKS => Err(format!(
-                "a seed has at most {} forks, found {count}",
-                Self::MAX_FORKS
-            )),
-            _ => Ok(forked),
+        let cuts: Vec<TrialCut> = forks.map(str::parse).collect::<Result<_, _>>()?;
+        let limits = [
+            ("forks", forked.changes().len(), Self::MAX_FORKS),
+            ("trial cuts", cuts.len(), TrialCut::MAX_IN_SEED),
+        ];
+        for (name, count, max) in limits {
+            if count > max {
+                return Err(format!("a seed has at most {max} {name}, found {count}"));
+            }
         }
+
+        Ok(forked.with_cuts(&cuts))
     }
 }
 
@@ -133,9 +139,13 @@ impl fmt::Display for ForkedSeed {
             write!(f, "+v{version}")?;
         }
 
-        self.changes()
-            .iter()
-            .try_for_each(|Fork { at, seed }| write!(f, "+{seed}@{}", format_seconds(*at)))
+        for Fork { at, seed } in self.changes() {
+            write!(f, "+{seed}@{}", format_seconds(*at))?;
+        }
+        for cut in self.list_cuts() {
+            write!(f, "+{cut}")?;
+        }
+        Ok(())
     }
 }
 
@@ -171,6 +181,24 @@ mod tests {
     }
 
     #[test]
+    fn trial_cuts_are_no_changes_of_the_seed() {
+        for cuts in [
+            "cut1",
+            "cut4294967295.18446744073709551615",
+            "kill7",
+            "cut57r0+cut2.9",
+        ] {
+            let text = format!("0x2a+v3+0x7@1.5s+{cuts}");
+            let seed: ForkedSeed = text.parse().unwrap();
+
+            assert_eq!(seed.to_string(), text);
+            assert_eq!(seed.last_seed(), Seed(7));
+            assert_eq!(seed.with_cuts(&[]).to_string(), "0x2a+v3+0x7@1.5s");
+            assert_eq!(seed.with_version(None).list_cuts(), seed.list_cuts());
+        }
+    }
+
+    #[test]
     fn invalid_forks_are_explained() {
         for (text, expected) in [
             ("+1", "`+1` is not a seed"),
@@ -178,6 +206,10 @@ mod tests {
             ("1+", "`` is not a fork"),
             ("1+x@1s", "`x` is not a seed"),
             ("1+2@soon", "in `2@soon`: "),
+            ("1+cut0", "`cut0` is not a trial cut"),
+            ("1+cut3r", "`cut3r` is not a trial cut"),
+            ("1+cut3+2@1s", "`2@1s` is not a trial cut"),
+            ("1+cut1+cut2+cut3", "at most 2 trial cuts, found 3"),
             ("1+2@0s", "must be later than 0s"),
             ("1+2@10s+3@1.5s", "the fork `3@1.5s` must be later than 10s"),
             (

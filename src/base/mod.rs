@@ -42,6 +42,7 @@ mod stream;
 mod table;
 mod text_file;
 mod time;
+mod trial_cut;
 
 pub use ballot::Ballot;
 pub use digest::{DIGEST_SCHEME, Digest};
@@ -74,6 +75,7 @@ pub use stream::{RandomStream, RandomStreamId, Seed};
 pub use table::HashTable;
 pub use text_file::decode_text;
 pub use time::{SimDuration, SimTime};
+pub(crate) use trial_cut::{Survivors, TrialCut};
 
 /// The records of each journal, as a starting node reads them.
 pub(crate) type Journals<R> = Vec<(JournalId, Vec<Result<R, Damaged>>)>;

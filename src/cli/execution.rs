@@ -10,6 +10,7 @@ use super::{CommandContext, ExitCode};
 use crate::base::long_text::{shorten_to_difference, shorten_trace_text};
 use crate::base::{Digest, ForkedSeed, SimDuration, SimTime};
 use crate::check::Verdict;
+use crate::faults::TrialOrder;
 use crate::history::{History, HistoryOperation};
 use crate::report::palette::{BAD, HEADING, style_text};
 use crate::report::{
@@ -75,6 +76,36 @@ impl FinishedRun {
     ) -> Result<Self, Interrupted> {
         let known = (scenario, scenario.fingerprint());
         FinishedRun::run_one_of_many_seeds(runner, known, seed, verification, interrupt)
+    }
+
+    /// Real servers also try the power cuts that their run has passed. The result is then the run of
+    /// the first cut that fails, which is part of its seed.
+    pub(super) fn search_seed(
+        runner: RunFunction<'_>,
+        (known, seed): ((&Scenario, Digest), &ForkedSeed),
+        order: TrialOrder,
+        verification: Verification,
+        interrupt: &Interrupt,
+    ) -> Result<Self, Interrupted> {
+        let watch = Stopwatch::start();
+        let run = |seed: &ForkedSeed| {
+            FinishedRun::run_one_of_many_seeds(runner, known, seed, verification, interrupt)
+        };
+        let has_failed = |run: &FinishedRun| run.outcome.violation().is_some();
+
+        let (mut run, trials) = order.execute(seed, run, has_failed)?;
+        if let Some(trials) = trials {
+            run.outcome.add_trials(trials);
+
+            let scenario = known.0.with_forks(&run.outcome.forked_seed());
+            let mut results =
+                RunResults::with_fingerprint(&scenario, known.1, &run.outcome, &run.operations);
+            results.wall_seconds = Some(watch.elapsed_seconds());
+            results.memory_exhausted = run.results.memory_exhausted;
+            results.deterministic = run.results.deterministic;
+            run.results = results;
+        }
+        Ok(run)
     }
 
     /// The caller calculates the fingerprint of the scenario once. Variants and forks keep it.

@@ -10,7 +10,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["run", "new", "list", "explain"]),
     ("Find bugs", &["sweep", "replay", "shrink", "merge"]),
     ("Measure", &["compare", "placement"]),
-    ("Test real code", &["maelstrom", NEW_SERVERS]),
+    ("Test real code", &["maelstrom", "crash-test", NEW_SERVERS]),
     ("Check recorded histories", &["check", "export"]),
     (
         "Tools",

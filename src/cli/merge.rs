@@ -236,6 +236,9 @@ fn merge_shards_of_sweep(
     for counts in shards.iter().flat_map(|shard| &shard.pairs) {
         sweep.pairs.add_counts(counts);
     }
+    for shard in shards {
+        sweep.trials.add(&shard.trials);
+    }
 
     let regressions = list_regressions_without_row(shards)
         .into_iter()

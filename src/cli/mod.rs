@@ -14,11 +14,13 @@ mod check_transactions;
 mod check_workloads;
 mod compare;
 mod compression;
+mod crash_test;
 mod execution;
 mod exit_code;
 mod export;
 mod finding;
 mod generate;
+mod generated_scenario;
 mod help;
 mod history_file;
 mod line_blocks;
@@ -83,6 +85,7 @@ enum Command {
     Replay(replay::ReplayArguments),
     Shrink(shrink::ShrinkArguments),
     Maelstrom(maelstrom::MaelstromArguments),
+    CrashTest(crash_test::CrashTestArguments),
     Check(check::CheckArguments),
     Export(export::ExportArguments),
     Placement(placement::PlacementArguments),
@@ -248,6 +251,7 @@ impl Command {
             Command::Replay(args) => args.has_machine_readable_output(),
             Command::Shrink(args) => args.json,
             Command::Maelstrom(args) => args.prints_json(),
+            Command::CrashTest(args) => args.json,
             Command::Check(args) => args.json,
             Command::Validate(args) => args.json,
             Command::List(args) => args.json,
@@ -268,6 +272,7 @@ fn execute_command(command: &Command, session: &mut CommandContext) -> Result<()
         Command::Replay(args) => return replay::replay_seed(args, session),
         Command::Shrink(args) => return shrink::shrink_failure(args, session),
         Command::Maelstrom(args) => return maelstrom::test_program(args, session),
+        Command::CrashTest(args) => return crash_test::test_crashes(args, session),
         Command::Check(args) => return check::check_history_file(args, session),
         Command::Validate(args) => return validate::validate_scenarios(args, session),
         Command::Export(args) => export::export_history(args, session),

@@ -13,6 +13,7 @@ use super::warnings::report_warnings_of_run;
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
 use crate::base::ForkedSeed;
 use crate::check::Verdict;
+use crate::faults::{TrialAccount, TrialOrder};
 use crate::report::palette::{WARNING, style_text};
 use crate::run::{Watcher, run_with_latency_parts};
 use crate::scenario::Scenario;
@@ -41,6 +42,9 @@ pub(super) struct RunArguments {
     /// Split each latency into network, disk, queue and timer, and write latency-parts.csv
     #[arg(long, conflicts_with = "seeds")]
     pub(super) latency_parts: bool,
+    /// The trial cuts go on until so many seconds after the start of the command.
+    #[arg(skip)]
+    pub(super) time_of_trials: Option<(Stopwatch, f64)>,
     #[command(flatten)]
     pub(super) options: RunOptions,
 }
@@ -113,10 +117,10 @@ fn run_one_seed(
     let status = (!session.quiet)
         .then(|| StatusLine::show(watch, is_logged, move || shown.describe(duration)));
 
-    let run = FinishedRun::run_seed(
+    let run = FinishedRun::search_seed(
         runner,
-        scenario,
-        &seed,
+        ((scenario, scenario.fingerprint()), &seed),
+        order_trials(args.time_of_trials, Arc::clone(&progress)),
         Verification::select(scenario, options.check_determinism, true),
         &session.interrupt.with_progress(&progress),
     );
@@ -126,6 +130,9 @@ fn run_one_seed(
         return end_interrupted_run(&progress, &options.out, scenario, session);
     };
     report_warnings_of_run(&run.outcome)?;
+
+    let seed = seed.with_cuts(&run.outcome.forked_seed().list_cuts());
+    let scenario = &*scenario.with_forks(&seed);
 
     session.exit_code = run.code;
     let folder = results_folder::prepare_results_folder(&options.out, scenario, session);
@@ -172,6 +179,19 @@ fn run_one_seed(
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
+}
+
+fn order_trials(time: Option<(Stopwatch, f64)>, progress: Arc<RunProgress>) -> TrialOrder {
+    let follow = move |account: &TrialAccount| {
+        progress.count_trials(account.trials);
+        time.is_none_or(|(watch, seconds)| watch.elapsed_seconds() < seconds)
+    };
+
+    TrialOrder {
+        max_trials: time.map(|_| u64::MAX),
+        listener: Some(Arc::new(follow)),
+        ..TrialOrder::default()
+    }
 }
 
 /// Keeps the logs of the run, if it has some.

@@ -11,6 +11,7 @@ use super::sweep::{MIN_VALID, create_run_record};
 use super::warnings::{print_message, report_mistakes};
 use super::{regressions, scenario_file};
 use crate::base::{ForkedSeed, Seed};
+use crate::faults::TrialOrder;
 use crate::registry::Registry;
 use crate::sweep::{
     Ending, EventCoverage, Interrupt, RegressionSeed, RegressionsFile, RunFunction, Watchdog,
@@ -110,10 +111,10 @@ impl ScenarioTest<'_> {
         let watchdog = Arc::new(Watchdog::new(print_message)?);
         let run_seed = |index: u64| {
             let interrupt = Interrupt::default().with_watchdog(Arc::clone(&watchdog));
-            FinishedRun::run_seed(
+            FinishedRun::search_seed(
                 runner,
-                &scenario,
-                &seeds[index as usize],
+                ((&scenario, scenario.fingerprint()), &seeds[index as usize]),
+                TrialOrder::default(),
                 Verification::select(&scenario, false, index == 0),
                 &interrupt,
             )

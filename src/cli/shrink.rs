@@ -22,6 +22,7 @@ use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::base::keys::ProgramFile;
 use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
+use crate::faults::TrialOrder;
 use crate::guest::Inspection;
 use crate::report::palette::{FAINT, style_text};
 use crate::report::{FileBatch, convert_warning_to_json};
@@ -87,7 +88,6 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     scenario.check_version_of_seed(&seed)?;
     let scenario = scenario.with_forks(&seed);
     let results = results_folder::prepare_results_folder(&args.out, &scenario, session);
-    let folder = results.join(format!("shrunk-{seed}"));
 
     let watch = Stopwatch::start();
     // Only the first run of a process executes the commands of `prepare`.
@@ -97,6 +97,10 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
         session.exit_code = ExitCode::Mismatch;
         return Ok(());
     };
+
+    let seed = seed.with_cuts(&outcome.forked_seed().list_cuts());
+    let scenario = scenario.with_forks(&seed);
+    let folder = results.join(format!("shrunk-{seed}"));
 
     // A folder that cannot be written must not waste the search.
     let mut batch = FileBatch::new(&folder)?;
@@ -266,7 +270,7 @@ fn create_report(
         "scenario": scenario.name,
         "seed": seed.to_string(),
         "settings": scenario.fingerprint().to_string(),
-        "kind": shrink::find_reason(run),
+        "kind": run.name_failure(),
         "check": run.violation().map(|check| check.name),
         "detail": run.violation().and_then(|check| check.detail.as_ref()),
         "original": shrunk.original_size,
@@ -345,7 +349,7 @@ fn read_saved_result(
     )?;
     let failing_seeds = report["ablation"]["failing_seeds"].as_u64();
     let (size, cost) = shrink::measure_run(&saved, &run, failing_seeds);
-    let has_same_reason = shrink::find_reason(&run) == shrink::find_reason(outcome);
+    let has_same_reason = run.name_failure() == outcome.name_failure();
 
     Ok(has_same_reason.then_some(SavedResult { report, size, cost }))
 }
@@ -587,7 +591,17 @@ fn reproduce_failure(
     results: &Path,
     session: &mut CommandContext,
 ) -> Result<Option<Outcome>> {
-    let (outcome, difference) = run_twice(session.runner, scenario, seed.seed, &session.interrupt)?;
+    let run = |seed: &ForkedSeed| {
+        run_twice(
+            session.runner,
+            &scenario.with_forks(seed),
+            seed.seed,
+            &session.interrupt,
+        )
+    };
+    let has_failed = |(outcome, _): &(Outcome, _)| outcome.violation().is_some();
+
+    let ((outcome, difference), _) = TrialOrder::default().execute(seed, run, has_failed)?;
     report_mistakes(&outcome.mistakes)?;
 
     if let Some(difference) = difference {

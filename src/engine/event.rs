@@ -3,9 +3,9 @@
 use std::hash::Hash;
 
 use super::observer::{Happening, Observer};
-use crate::base::{Address, ClientId, Digest, JournalId, LinkId, NodeId, SimTime};
+use crate::base::{Address, ClientId, Digest, JournalId, LinkId, NodeId, Seed, SimTime};
 use crate::network::{LinkFaultId, Loss, PartitionId};
-use crate::process::{Payload, Process, RequestId};
+use crate::process::{HostStop, Payload, Process, RequestId};
 
 /// With a tag of its own, the kind of an event needs no decoding from the bytes of its payload.
 /// A tag of eight bytes leaves no padding before a payload, which the compiler would copy twice.
@@ -98,6 +98,8 @@ pub(super) enum FaultEvent {
     // The receiver detects and drops the corrupted message.
     Corrupted(Box<CorruptedMessage>),
     ClearAll,
+    TrialCut(Box<(NodeId, HostStop)>),
+    EndOfTrialCut(Seed),
     Exit {
         node: NodeId,
         incarnation: u64,
@@ -164,6 +166,8 @@ impl FaultEvent {
             FaultEvent::EndClockFault { node, number } => (18, u64::from(node.0) << 32 | number),
             FaultEvent::EndHold { occurrence } => (22, *occurrence),
             FaultEvent::ClearAll => (19, 0),
+            FaultEvent::TrialCut(cut) => (25, u64::from(cut.0.0)),
+            FaultEvent::EndOfTrialCut(seed) => (26, seed.0),
             FaultEvent::Exit { node, .. } => (23, u64::from(node.0)),
             FaultEvent::Closed { from, to } => (24, LinkId::new(*from, *to).as_packed_integer()),
             FaultEvent::NextStep { sequence } => (20, u64::from(*sequence)),

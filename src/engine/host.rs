@@ -5,7 +5,7 @@
 
 use super::core::{EngineState, Route};
 use super::environment::SendPath;
-use super::event::{CriticalMomentNodes, Event, report_unexpected_kind};
+use super::event::{CriticalMomentNodes, Event, FaultEvent, report_unexpected_kind};
 use super::node::{DelayedOutput, DelayedOutputs, NodeState};
 use super::observer::{Happening, Observer, ResumedCause};
 use super::pins::DrawPurpose;
@@ -17,8 +17,8 @@ use crate::base::{
 use crate::history;
 use crate::network::SentMessage;
 use crate::process::{
-    CauseId, ClientHost, ClientTimer, CommandId, Machine, Process, ProcessHost, RequestId,
-    SendTiming, SharedAnswers, WaitReason,
+    CauseId, ClientHost, ClientTimer, CommandId, HostStop, Machine, Process, ProcessHost,
+    RequestId, SendTiming, SharedAnswers, WaitReason,
 };
 use crate::storage::{Write, WriteSlot};
 
@@ -292,6 +292,12 @@ impl<P: Process, O: Observer<P>> ProcessHost<P> for NodeOutputHandler<'_, P, O> 
 
     fn exit(&mut self) {
         self.core.schedule_exit(self.node);
+    }
+
+    fn stop_hosts(&mut self, stop: HostStop) {
+        let event = FaultEvent::TrialCut(Box::new((self.node, stop)));
+        self.core
+            .schedule_event(self.core.env.now, Event::Fault(event));
     }
 
     fn command_id(&self) -> CommandId {

@@ -17,6 +17,7 @@ mod nodes;
 mod partitions;
 mod schedule;
 pub mod swarm;
+mod trial_cuts;
 
 pub use disks::DamagedDisks;
 pub(crate) use holds::NodeChange;
@@ -29,6 +30,7 @@ pub use partitions::PartitionShape;
 pub use schedule::FaultAction;
 pub(crate) use schedule::ScheduledFault;
 pub use schedule::{Healing, When};
+pub(crate) use trial_cuts::{CrashKind, TrialAccount, TrialFocus, TrialOrder};
 
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, KeyProblem, ScenarioItem, Section, Settings, Target, keys};

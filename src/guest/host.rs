@@ -8,11 +8,13 @@ use std::io;
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 
-use super::host_files::{copy_files, empty_folders_in_memory, read_log_files, write_system_files};
+use super::host_files::{
+    copy_files, empty_folders_in_memory, read_log_files, write_file_in_memory, write_system_files,
+};
 use super::kernel::{
-    DamageKind, DeadPort, Devices, Disk, DiskEvent, DiskImage, DiskRules, Kernel, KernelLink,
-    ProgramIndex, SdkOutput, Segment, SocketEvent, Sockets, SyncOutcome, UnreadOutput,
-    find_ip_address,
+    DamageKind, DeadPort, Devices, Disk, DiskCopy, DiskEvent, DiskImage, DiskRules, DiskStop,
+    Kernel, KernelLink, Loss, ProgramIndex, SdkOutput, Segment, SocketEvent, Sockets, SyncOutcome,
+    Transcript, UnreadOutput, UnsyncedPart, find_ip_address,
 };
 use super::servers::{CommandLine, HostSettings};
 use super::wire::linux::SIGTERM;
@@ -441,15 +443,77 @@ impl Host {
     ) -> io::Result<[u64; 2]> {
         self.copy_files_if_due(at);
 
-        let mut spared = SPARED_FILES.with_borrow(Clone::clone);
-        spared.retain(|(node, _)| Some(*node) == self.settings.name.as_node());
-        let spared = Vec::from_iter(spared.into_iter().map(|(_, path)| path));
-
+        let spared = self.list_spared_files();
         let losses = self.access_disk(|disk, kernel| {
             disk.set_time(at);
             disk.crash(&mut kernel.folder, &spared, draws)
         })?;
+        Ok(self.report_losses(&losses))
+    }
 
+    /// Replaces the disk by what `stop` leaves of `copy`. Returns what `crash_disk` does.
+    pub(crate) fn start_from(&mut self, copy: &DiskCopy, stop: DiskStop) -> io::Result<[u64; 2]> {
+        self.copy_files_if_due(copy.read_time());
+
+        let spared = self.list_spared_files();
+        let losses = self.access_disk(|disk, kernel| {
+            disk.start_from((copy, stop), &mut kernel.folder, &spared)
+        })?;
+        Ok(self.report_losses(&losses))
+    }
+
+    /// `now` is the simulated time, which a stopped host has not followed.
+    pub(crate) fn copy_disk(&self, now: SimTime) -> DiskCopy {
+        let node = self.settings.name.as_node().unwrap_or_default();
+        self.access_disk(|disk, kernel| disk.copy(node, now, &kernel.folder))
+    }
+
+    /// Lets the disk become as durable as it is by now.
+    pub(crate) fn write_back(&mut self) {
+        self.access(|devices| devices.disk.write_back());
+    }
+
+    pub(crate) fn may_be_unsynced(&self) -> bool {
+        self.access(|devices| devices.disk.may_be_unsynced())
+    }
+
+    pub(crate) fn list_unsynced_parts(&self) -> Vec<UnsyncedPart> {
+        self.access(|devices| devices.disk.list_unsynced_parts())
+    }
+
+    /// Returns the path of the file whose sync ends next.
+    pub(crate) fn name_oldest_sync(&self) -> Option<String> {
+        self.access(|devices| devices.disk.name_oldest_sync().map(str::to_owned))
+    }
+
+    /// Returns the number of the last change of a file.
+    pub(crate) fn count_changes(&self) -> u64 {
+        self.access(|devices| devices.disk.count_changes())
+    }
+
+    /// True if a file was mapped since the last call.
+    pub(crate) fn take_use_of_mappings(&mut self) -> bool {
+        self.access(|devices| devices.disk.take_use_of_mappings())
+    }
+
+    /// From now on, `transcript` gets the stdout of all programs.
+    pub(crate) fn transcribe(&mut self, transcript: Option<Rc<RefCell<Transcript>>>) {
+        self.kernel.borrow_mut().transcript = transcript;
+    }
+
+    /// Returns the path under which programs see the file.
+    pub(crate) fn write_file_in_memory(&mut self, name: &str, bytes: &[u8]) -> io::Result<String> {
+        write_file_in_memory(name, bytes, &mut self.kernel.borrow_mut())
+    }
+
+    fn list_spared_files(&self) -> Vec<String> {
+        let mut spared = SPARED_FILES.with_borrow(Clone::clone);
+        spared.retain(|(node, _)| Some(*node) == self.settings.name.as_node());
+        Vec::from_iter(spared.into_iter().map(|(_, path)| path))
+    }
+
+    /// Returns the numbers of lost and of torn changes.
+    fn report_losses(&mut self, losses: &[Loss]) -> [u64; 2] {
         for loss in losses.iter().filter(|loss| loss.is_visible) {
             self.events.push(HostEvent::Damage(FileDamage {
                 text: format!("the crash has lost {}", loss.description),
@@ -461,7 +525,7 @@ impl Host {
 
         let changes: u64 = losses.iter().map(|loss| loss.changes).sum();
         let torn = losses.iter().map(|loss| loss.torn).sum();
-        Ok([changes - torn, torn])
+        [changes - torn, torn]
     }
 
     pub(crate) fn damage_disk(

@@ -86,6 +86,20 @@ pub(super) fn has_own_files(own: &Path) -> bool {
     !on_disk.into_iter().chain(in_memory).all(is_empty)
 }
 
+/// Returns the path under which programs see the file.
+pub(super) fn write_file_in_memory(
+    name: &str,
+    bytes: &[u8],
+    kernel: &mut Kernel,
+) -> io::Result<String> {
+    let path = format!("dev/shm/{name}");
+    let real = kernel.real_folder().join(SYSTEM_FOLDER).join(&path);
+    fs::write(&real, bytes)?;
+
+    kernel.folder.adopt(&real, MEMORY_DEVICE)?;
+    Ok(format!("/{path}"))
+}
+
 /// Each of `files` has its name and its real path. The text has a heading for each, as that of `tail`.
 pub(super) fn read_log_files(files: &[(PathBuf, PathBuf)]) -> Option<String> {
     let read = |(name, path): &(PathBuf, PathBuf)| {

@@ -19,8 +19,8 @@ settings! {
     #[derive(Clone, PartialEq, Debug)]
     pub(crate) struct ServerConfig {
         /// The commands that each host starts, such as `["redis-server redis.conf"]`. A command is a
-        /// template. It has words and quotes as in a shell, and can begin with `NAME=VALUE`. The key
-        /// is required.
+        /// template. It has words and quotes as in a shell, and can begin with `NAME=VALUE`. Only a
+        /// crash test has none.
         pub(crate) processes: Vec<String> = Vec::new(), KeyKind::Texts;
         /// The files in the working folder of each host, as a table from their paths to templates.
         /// A template can use `name`, `address`, `id`, `hosts`, `bin` and the `variables` in the
@@ -53,11 +53,22 @@ settings! {
         /// fault `bit_rot` causes one of the three kinds of damage in this list, by default a flipped
         /// bit.
         pub(crate) tolerates: Vec<String> = Vec::new(), KeyKind::Texts;
+        /// Maximum number of power cuts that are tried after the run, each on a copy of the disks at one
+        /// point of it. By default, the search has 12 for one host and 6 for several, a crash test has 2,000, and other runs have none.
+        pub(crate) trial_cuts: Option<u64> = None, KeyKind::count(0..=1_000_000_000, "cuts");
+        /// Makes the scenario a crash test: a line of `sh` that runs once, in place of `processes` and
+        /// clients. It is a template, and needs `check`.
+        pub(crate) run: Option<String> = None, KeyKind::Text;
+        /// A line of `sh` that runs on each state that a kill or a power cut during `run` can leave. Its
+        /// stdin has what `run` had printed by then. An exit code other than 0 is a violation.
+        pub(crate) check: Option<String> = None, KeyKind::Text;
+        /// If true, a crash test tries no power cuts.
+        pub(crate) only_kills: bool = const { false };
         /// Path of a server that is not installed, relative to the folder of the scenario. A command
-        /// names it as `{{ bin }}`.
+        /// names it as `{{ bin }}`, and its folder as `{{ bin_folder }}`.
         pub(crate) bin: Option<ProgramFile> = None, KeyKind::Program;
         /// Path of the program of the clients, relative to the folder of the scenario. It reads
-        /// requests on stdin, and executes them with the driver of the server. The key is required.
+        /// requests on stdin, and executes them with the driver of the server. Clients need it.
         pub(crate) client: Option<ProgramFile> = None, KeyKind::Program;
         /// Command-line arguments of the client.
         client_arguments: Vec<String> = Vec::new(), KeyKind::Texts;

@@ -3,7 +3,9 @@
 use super::scope::NestedProcessContext;
 use super::{OutputWrapper, Process, RequestId};
 use crate::base::keys::Moment;
-use crate::base::{ClientId, Draw, JournalId, LinkLoad, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{
+    ClientId, Draw, JournalId, LinkLoad, NodeId, Seed, SimDuration, SimTime, Ticket,
+};
 
 /// Gives a process access to the network, the disk, timers and random numbers.
 ///
@@ -118,6 +120,12 @@ pub trait ProcessHost<P: Process> {
         }
     }
 
+    /// Ends all faults with the trial cut of a seed, after this handler.
+    #[doc(hidden)]
+    fn stop_hosts(&mut self, stop: HostStop) {
+        let _ = stop;
+    }
+
     /// Sets `timer`, which also fires when the clock steps. A node has one such timer.
     #[doc(hidden)]
     fn set_timer_until_step(&mut self, timer: P::Timer, after: SimDuration) {
@@ -153,6 +161,18 @@ pub struct Machine {
     pub(crate) lost_disks: u64,
     /// The next time at which a scheduled fault may crash or kill a node.
     pub(crate) next_stop: Option<SimTime>,
+}
+
+/// Stops the calling node or all nodes. Then all nodes recover, and all clients start anew.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct HostStop {
+    pub(crate) stops_all: bool,
+    /// If false, the hosts lose their power.
+    pub(crate) is_kill: bool,
+    pub(crate) lasts: SimDuration,
+    /// Determines all random numbers from the recovery on.
+    pub(crate) seed: Seed,
 }
 
 /// Identifies one run of a handler. The default identifies none.

@@ -41,9 +41,9 @@ use std::hash::{Hash, Hasher};
 pub use abstract_state::AbstractState;
 pub use client::{Client, ClientContext, ClientHost, ClientTimer, NoClient, RequestId};
 pub use connection::{Broken, Connection, Segment};
-#[doc(hidden)]
-pub use context::Machine;
 pub use context::{CauseId, CommandId, Context, ProcessHost, Random, SendTiming, WaitReason};
+#[doc(hidden)]
+pub use context::{HostStop, Machine};
 pub use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;
 pub use description::StateDescription;

@@ -65,6 +65,9 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "servers.processes" => "[\"redis-server --protected-mode no\"]",
         "servers.files" => "{ \"redis.conf\" = \"port {{ port | default(6379) }}\" }",
         "servers.prepare" => "[\"initdb db\"]",
+        "servers.trial_cuts" => "50",
+        "servers.run" => "\"tool write db\"",
+        "servers.check" => "\"tool verify db\"",
         "servers.form" => "[\"admin-tool init\"]",
         "servers.commands" => "{ remove = \"admin-tool remove {{ peer.name }}\" }",
         "servers.client_features" => "[\"leader\"]",
@@ -101,6 +104,9 @@ pub(super) fn list_required_lines(protocol: &ProtocolSpec) -> &'static [&'static
         _ => &["bin = \"node.py\"\n"],
     }
 }
+
+/// The first two are required, and take the place of the required lines of servers.
+const KEYS_OF_CRASH_TESTS: [&str; 3] = ["run", "check", "only_kills"];
 
 const TWO_RACKS: &str = "[topology]\nnodes = [\"eu-west-1/a/r1\", \"eu-west-1/b/r1\"]\n\n";
 
@@ -182,6 +188,17 @@ impl Reference {
     /// Returns `None` for names that occur in no scenario, such as models of `atropos check`.
     #[doc(hidden)]
     pub fn create_example_scenario(&self, topic: &Topic) -> Option<String> {
+        if let Topic::Key(entry, key) = topic
+            && entry.section.name == "servers"
+            && KEYS_OF_CRASH_TESTS.contains(&key.name)
+        {
+            let is_shown =
+                |own: &&Key| own.name == key.name || KEYS_OF_CRASH_TESTS[..2].contains(&own.name);
+            let lines =
+                self.format_example_lines("servers", entry.section.keys.iter().filter(is_shown));
+            return Some(format!("nodes = 1\n\n[servers]\n{lines}"));
+        }
+
         let example = self.create_example_lines(topic)?;
         let Some(protocol) = self.find_protocol_of_programs(topic) else {
             return Some(example);

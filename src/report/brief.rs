@@ -36,7 +36,19 @@ pub(crate) fn format_brief_summary(
     text += &format_choices_of_run(scenario, outcome, results);
     text += &format_row("checks", &count_checks(outcome));
     text += &format_remarks_of_checks(outcome);
-    text += &format_row("operations", &describe_operations(results));
+
+    let is_crash_test = scenario.is_crash_test();
+    if !is_crash_test {
+        text += &format_row("operations", &describe_operations(results));
+    }
+    if let Some(trials) = outcome
+        .private()
+        .trials
+        .as_ref()
+        .and_then(|all| all.summarize())
+    {
+        text += &format_row("cuts", &trials);
+    }
 
     if let Some([fast, commit, execution]) = figures.calculate_commit_figures() {
         let paths = format!(
@@ -74,7 +86,10 @@ pub(crate) fn format_brief_summary(
     text += &format_unreached_moments(scenario, outcome);
 
     text += &format_row("run", &describe_extent_of_run(results));
-    wrap_text(&text, width) + &draw_timeline_of_run(scenario, outcome, operations)
+    match is_crash_test {
+        true => wrap_text(&text, width),
+        false => wrap_text(&text, width) + &draw_timeline_of_run(scenario, outcome, operations),
+    }
 }
 
 /// A protocol with transactions has isolation levels instead of `durability`.

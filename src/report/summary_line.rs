@@ -286,6 +286,16 @@ pub fn summarize_staleness(found: &Staleness) -> (Verdict, String) {
 }
 
 fn summarize_valid_run(outcome: &Outcome, expected: Option<bool>) -> String {
+    if let Some(trials) = &outcome.private().trials
+        && let Some(has_tried_all) = trials.has_tried_all
+    {
+        let states = pluralize(trials.trials, "state", "states");
+        return match has_tried_all {
+            true => format!("No violation in {states}: all were tried."),
+            false => format!("No violation in {states}, but not all were tried."),
+        };
+    }
+
     let counters = &outcome.counters;
     let events = [
         (counters.crashes, "crash", "crashes"),

@@ -46,6 +46,7 @@ pub(super) enum CaveatKind {
     MissingFlush,
     FaultCutShort,
     IgnoredValueSize,
+    UnreachedCut,
 }
 
 impl Caveats {

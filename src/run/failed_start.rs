@@ -87,6 +87,11 @@ fn find_failure(scenario: &Scenario, outcome: &Outcome) -> Option<Failure> {
     let program = outcome.program.as_ref()?;
     let has_servers = || scenario.servers().is_some();
 
+    // The other seeds would not have the cut at which a check is refused.
+    if scenario.is_crash_test() {
+        return None;
+    }
+
     if program.refusal.is_some() {
         return match program.clients.sent_requests {
             0 => has_servers().then_some(Failure::RefusedStart),

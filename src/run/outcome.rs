@@ -16,6 +16,7 @@ use crate::check::{
     CheckInput, CheckReport, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
 };
 use crate::engine::{Counters, InjectionLog};
+use crate::faults::{CrashKind, TrialAccount};
 use crate::history::{History, HistoryOperation, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::scenario::Scenario;
@@ -140,6 +141,10 @@ pub struct PrivateOutcome {
     pub(crate) endless_call: Option<Box<crate::engine::HandlerCall>>,
     pub(crate) late_failure: Option<LateFailure>,
     pub(super) assertions: AssertionAccount,
+    /// See [`Outcome::add_trials`].
+    pub(crate) trials: Option<Box<TrialAccount>>,
+    /// The kind of the state at each power cut of the seed that the run has reached.
+    pub(crate) kinds_of_cuts: Vec<CrashKind>,
 }
 
 /// The violation of an invariant, the panic or the failed drill after the end of a run. The events of
@@ -159,6 +164,36 @@ impl Deref for PrivateOutcome {
 }
 
 impl Outcome {
+    /// The trials belong to the seed, and not to its run, so no comparison of two runs may see them.
+    pub(crate) fn add_trials(&mut self, account: TrialAccount) {
+        self.protocol_counters.extend([
+            ("cut_points", account.points),
+            ("trial_cuts", account.trials),
+            ("trial_cuts_unjudged", account.unjudged),
+            ("trial_cuts_unconfirmed", account.unconfirmed),
+        ]);
+        if let Some(has_tried_all) = account.has_tried_all {
+            let counters = [
+                ("trial_kills", account.kills),
+                ("all_states_tried", has_tried_all.into()),
+            ];
+            self.protocol_counters.extend(counters);
+        }
+
+        self.private_mut().trials = Some(Box::new(account));
+    }
+
+    /// Two failures have the same reason if the same check fails first, with the same kind of
+    /// violation.
+    pub(crate) fn name_failure(&self) -> Option<String> {
+        let violation = self.violation()?;
+
+        Some(match self.cause() {
+            Some(cause) => Cause::name_failure_kind(cause),
+            None => violation.name.to_owned(),
+        })
+    }
+
     /// Adds the cause of a violation. The caller finds the place of the result in `checks`.
     pub(super) fn record_report(&mut self, name: &'static str, report: CheckReport) -> CheckResult {
         let mut result = CheckResult {

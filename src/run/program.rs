@@ -27,7 +27,8 @@ const WORKLOAD: CheckSpec = CheckSpec {
 const REQUESTS: CheckSpec = CheckSpec {
     name: "requests",
     doc: "Each type of request gets a correct response at least once, and each response has a \
-          result that can be checked. No real server refuses its clients or hangs until the end.",
+          result that can be checked. No real server refuses its clients or hangs until the end, \
+          and a cluster serves again within `ready_timeout` after a trial cut.",
 };
 const AVAILABILITY: CheckSpec = CheckSpec {
     name: "availability",
@@ -225,10 +226,16 @@ impl ProgramReport {
         } else if is_complete {
             let waits = &outcome.private().unanswered_periods;
             let hang = explain_hang(waits, last_faults, scenario.duration);
-            reports.push((REQUESTS, self.check_requests(scenario, hang)));
+            let report = self.report_failed_recovery(outcome.ended);
+            reports.push((
+                REQUESTS,
+                report.unwrap_or_else(|| self.check_requests(scenario, hang)),
+            ));
         }
 
-        if let HistoryModel::Workload(checker) = config.workload.model() {
+        if let HistoryModel::Workload(checker) = config.workload.model()
+            && !self.has_only_servers(scenario)
+        {
             let report = self.check_history(checker, scenario, watcher, outcome);
             reports.push((WORKLOAD, report));
         }
@@ -321,6 +328,13 @@ impl ProgramReport {
         let Some(servers) = &self.servers else {
             return warnings;
         };
+
+        if let Some(cut) = servers.unreached_cut.filter(|_| self.is_complete) {
+            let text = format!(
+                "the run never reaches `{cut}`: the seed is from another scenario or other programs"
+            );
+            warnings.push((CaveatKind::UnreachedCut, text));
+        }
 
         if let Some(text) = &servers.failed_shutdown {
             warnings.push((CaveatKind::FailedShutdown, text.clone()));
@@ -440,6 +454,14 @@ impl ProgramReport {
                 "the command {step} has not succeeded within `ready_timeout`: see {node}.log"
             ));
         }
+        if let Some(key) = servers.open_command {
+            return Some(format!(
+                "`{key}` has not ended within `duration`: see n0.log"
+            ));
+        }
+        if clients == 0 {
+            return None;
+        }
         if ready.is_empty() {
             let text = "no client has answered `init`, so the cluster was never ready: see n0.log and \
                         c0.log; a server must listen on `0.0.0.0` or `{{ address }}`, and a client \
@@ -458,6 +480,28 @@ impl ProgramReport {
         let text =
             "no client has sent a write: raise `duration`, `clients.until` or `clients.count`";
         has_only_reads.then(|| text.to_owned())
+    }
+
+    fn has_only_servers(&self, scenario: &Scenario) -> bool {
+        self.servers.is_some() && scenario.clients.clients == 0
+    }
+
+    /// After a trial cut, no fault is left, and a start has a known limit.
+    fn report_failed_recovery(&self, ended: SimTime) -> Option<CheckReport> {
+        let servers = self.servers.as_ref()?;
+        if ended < servers.end_of_recovery? || !self.clients.finally_read.is_empty() {
+            return None;
+        }
+
+        let what = match servers.open_command {
+            Some(key) => format!("`{key}` has not ended"),
+            None => "no read has succeeded".to_owned(),
+        };
+        let detail = format!("{what} within `ready_timeout` after the last restart: see n0.log");
+        Some(CheckReport::invalid(FirstViolation::new(
+            "no-recovery",
+            detail,
+        )))
     }
 
     /// Without the end of a process, the server may only be slow, or wait for its peers.

@@ -88,7 +88,7 @@ impl<'w> RunLog<'w> {
         let liveness = LivenessChecker::new(scenario, setup.recovery_time + setup.search_time);
 
         let last_fork = scenario
-            .forks_of_seed(seed)
+            .list_changes_of_seed(seed)
             .last()
             .map_or(SimTime::ZERO, |fork| fork.at);
         let period = (

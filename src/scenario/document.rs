@@ -74,6 +74,7 @@ impl<'p> Decoder<'p> {
 
         self.report_transaction_conflicts(own.as_ref(), &clients_table);
         self.declare_commands_of_servers();
+        self.remove_clients_of_crash_test(own.as_ref(), (&mut clients_table, clients.as_mut()));
         self.leave_room_for_final_reads(
             own.as_ref(),
             &liveness,

@@ -254,7 +254,7 @@ impl Scenario {
         if seed == self.seed { &self.forks } else { &[] }
     }
 
-    /// Returns the forks of the run with `seed`, without the version of the search.
+    /// Returns the forks of the run with `seed`, without the version of the search and the trial cuts.
     pub(crate) fn list_changes_of_seed(&self, seed: Seed) -> &[Fork] {
         Fork::split_version(self.forks_of_seed(seed)).1
     }

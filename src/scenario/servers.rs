@@ -8,7 +8,7 @@ use super::decode::{DecodedTable, Decoder, Value};
 use super::tables::Table;
 use super::{Declarations, Liveness, NodeKind, ProtocolSpec, Scenario};
 use crate::base::keys::{AdminArguments, AdminCommand, SettingValue, Settings};
-use crate::base::{SimDuration, intern};
+use crate::base::{ForkedSeed, SimDuration, TrialCut, intern};
 use crate::faults::KINDS;
 use crate::workload::{MaelstromConfig, WorkloadConfig};
 
@@ -115,6 +115,31 @@ impl Decoder<'_> {
         self.protocol = Some(extend_protocol(protocol, commands));
     }
 
+    /// A crash test has no clients.
+    pub(super) fn remove_clients_of_crash_test(
+        &mut self,
+        own: Option<&DecodedTable>,
+        (table, clients): (&mut DecodedTable, Option<&mut WorkloadConfig>),
+    ) {
+        let is_crash_test =
+            self.has_servers() && own.is_some_and(|own| own.settings.has_key("run"));
+        let Some(clients) = clients.filter(|clients| is_crash_test && clients.clients > 0) else {
+            return;
+        };
+
+        if table.settings.is_set_by_scenario("count") && !self.is_set_by_preset(table, "count") {
+            let label = "expected 0, because `servers.run` makes the scenario a crash test";
+            self.add_error(
+                table.value_span("count"),
+                "invalid value for `count`",
+                label,
+            );
+        }
+
+        clients.clients = 0;
+        (table.settings).insert_setting("count", SettingValue::Count(0));
+    }
+
     /// Without `clients.until`, the workload takes the whole `duration`, and the recovery and the
     /// final reads follow. A `duration` of the file limits only a run that has both keys.
     pub(super) fn leave_room_for_final_reads(
@@ -170,6 +195,16 @@ fn extend_protocol(protocol: &ProtocolSpec, commands: Vec<AdminCommand>) -> &'st
 impl Scenario {
     /// Returns the same cluster and clients without any fault or check. `self` has no swarm testing.
     pub(crate) fn without_faults(&self, duration: SimDuration) -> Scenario {
+        let mut calm = self.with_only_checks(duration);
+        calm.remove_tables(Table::Check)
+            .expect("no check is required");
+
+        calm.private_mut().declared = Declarations::default();
+        calm
+    }
+
+    /// Returns the same cluster, clients and checks without any fault.
+    pub(crate) fn with_only_checks(&self, duration: SimDuration) -> Scenario {
         let mut calm = Scenario {
             duration,
             forks: Vec::new(),
@@ -191,11 +226,29 @@ impl Scenario {
             calm.edit_table(table, &remove_faults)
                 .expect("no fault is required");
         }
-        calm.remove_tables(Table::Check)
-            .expect("no check is required");
-
-        calm.private_mut().declared = Declarations::default();
         calm
+    }
+
+    pub(crate) fn is_crash_test(&self) -> bool {
+        self.servers().is_some_and(|config| config.run.is_some())
+    }
+
+    pub(super) fn check_cuts_of_seed(&self, seed: &ForkedSeed) -> Result<(), String> {
+        for cut in seed.list_cuts() {
+            let needs = match cut {
+                _ if self.servers().is_none() => "`protocol = \"servers\"`",
+                TrialCut::Kill { .. } if !self.is_crash_test() => "a crash test",
+                _ => continue,
+            };
+            return Err(format!("`{cut}` in the seed {seed} needs {needs}"));
+        }
+        Ok(())
+    }
+
+    /// A trial cut ends the workload early, and causes an outage of its own.
+    pub(crate) fn forgive_trial_cut(&mut self) {
+        self.liveness.within = None;
+        self.protocol_settings.remove_setting("availability");
     }
 
     /// Returns the hosts alone, without clients and without any setting that a seed can draw.

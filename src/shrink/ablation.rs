@@ -324,7 +324,7 @@ fn count_failures(
             return None;
         }
 
-        let outcome = search.run(scenario, &seeds[i as usize], u64::MAX)?;
+        let outcome = search.run_variant(scenario, &seeds[i as usize], u64::MAX)?;
         Some((search.has_same_reason(&outcome), outcome.digest))
     };
 

@@ -38,6 +38,15 @@ fn describe_all_faults(case: &Case) -> String {
 
     faults.extend(case.random_faults.iter().map(RandomFault::describe));
 
+    for (index, cut) in case.seed.list_cuts().into_iter().enumerate() {
+        let when = match case.cut_at {
+            _ if index > 0 => " in the recovery".to_owned(),
+            Some(at) => format!(" at {}", at.since(SimTime::ZERO)),
+            None => String::new(),
+        };
+        faults.push(format!("the {} `{cut}` of the seed{when}", cut.kind()));
+    }
+
     if faults.is_empty() {
         "No fault is injected.".to_owned()
     } else {
@@ -48,7 +57,7 @@ fn describe_all_faults(case: &Case) -> String {
 /// The text is empty if the run ends before its faults do.
 fn describe_healing(case: &Case) -> String {
     let healing = match case.scenario.liveness.healing {
-        Some(healing) if healing.at <= case.ended => healing,
+        Some(healing) if healing.at <= case.cut_at.unwrap_or(case.ended) => healing,
         _ => return String::new(),
     };
 

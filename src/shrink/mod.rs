@@ -35,7 +35,7 @@ mod tests;
 mod warnings;
 
 use crate::base::keys::SettingValue;
-use crate::base::{Latency, SimDuration, SimTime};
+use crate::base::{Latency, SimDuration, SimTime, TrialCut};
 use crate::engine::InjectionLog;
 use crate::monitor::CONVERGENCE;
 use crate::run::{LINEARIZABILITY, LIVENESS, Outcome, create_scenario_for_seed};
@@ -49,8 +49,8 @@ use edits::{
 };
 use ineffective::{list_ineffective_kinds, remove_inapplicable_faults, remove_ineffective_faults};
 use pinning::remove_with_pins;
+pub(crate) use search::RunSize;
 use search::{Case, Search, calculate_cost, has_explicit_faults};
-pub(crate) use search::{RunSize, find_reason};
 
 /// The search ends after about this number of events in all its runs.
 pub(crate) const MAX_WORK: u64 = 60_000_000;
@@ -196,7 +196,8 @@ pub(crate) fn shrink(
     }
     warnings::remove_warnings(&mut search, &mut best, &draft);
 
-    if !environment.interrupt.is_interrupted() {
+    // Trial cuts find the right moment with any seed.
+    if !environment.interrupt.is_interrupted() && best.seed.list_cuts().is_empty() {
         best = other_seeds::fail_with_other_seeds(&mut search, &best).unwrap_or(best);
     }
 
@@ -249,10 +250,14 @@ fn list_removed_kinds(original: &Outcome, shrunk: &Case) -> Vec<&'static str> {
     ];
 
     let is_kept = |kind: &'static str| {
-        shrunk.scenario.list_faults().iter().any(|fault| {
-            let kept = fault.action.kind();
-            kept == kind || STAND_INS.contains(&(kind, kept))
-        })
+        let faults = shrunk.scenario.list_faults();
+        let of_cuts = shrunk.seed.list_cuts().into_iter().map(TrialCut::kind);
+
+        let mut kinds = faults
+            .iter()
+            .map(|fault| fault.action.kind())
+            .chain(of_cuts);
+        kinds.any(|kept| kept == kind || STAND_INS.contains(&(kind, kept)))
     };
 
     let mut kinds: Vec<&str> = original.strikes.iter().map(|fault| fault.kind).collect();

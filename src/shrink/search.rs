@@ -20,9 +20,10 @@ use super::random_faults::{RandomFault, list_random_faults};
 use super::stalls::move_end_of_faults;
 use super::{Environment, Progress};
 use crate::base::keys::{SettingValue, Settings, Target};
-use crate::base::{Digest, ForkedSeed, Latency, Seed, SimDuration, SimTime};
+use crate::base::{Digest, ForkedSeed, Latency, Seed, SimDuration, SimTime, Survivors, TrialCut};
 use crate::engine::{InjectionLog, ModelRun};
-use crate::run::{Cause, CheckResult, FaultOccurrence, Outcome, Watcher};
+use crate::faults::{CrashKind, TrialFocus, TrialOrder};
+use crate::run::{CheckResult, FaultOccurrence, Outcome, Watcher};
 use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, has_exhausted_memory, in_order_with_window, run_guarded};
 
@@ -42,6 +43,9 @@ pub(super) struct Case {
     pub(super) ineffective: IneffectiveFaults,
     /// The line of each warning about the text of `draft`, or about its run.
     pub(super) warning_lines: Vec<usize>,
+    /// The power cuts of `seed`, and the time of the first one.
+    pub(super) cuts: Vec<(CrashKind, Survivors)>,
+    pub(super) cut_at: Option<SimTime>,
     /// The search minimizes the cost.
     pub(super) cost: f64,
 }
@@ -97,7 +101,20 @@ impl Case {
         let of_run = outcome.private().caveats.list_warnings();
         let warnings = scenario.warnings.iter().cloned().chain(of_run);
 
+        let kinds = outcome.private().kinds_of_cuts.iter().cloned();
+        let survivors = seed.list_cuts().into_iter().filter_map(|cut| match cut {
+            TrialCut::Power { survivors, .. } => Some(survivors),
+            TrialCut::Kill { .. } => None,
+        });
+        let cuts = Vec::from_iter(kinds.zip(survivors));
+
+        // No fault follows a cut.
+        let first_cut = outcome.strikes.len().checked_sub(cuts.len());
+        let first_cut = first_cut.and_then(|index| outcome.strikes.get(index));
+
         Some(Case {
+            cut_at: first_cut.map(|fault| fault.at),
+            cuts,
             cost: calculate_cost(draft, scenario, outcome),
             violation: outcome.violation()?.clone(),
             draft: draft.clone(),
@@ -115,7 +132,12 @@ impl Case {
     }
 
     pub(super) fn estimate_work(&self) -> u64 {
-        estimate_work(&self.scenario, self.size.events) + self.events_of_extra_time
+        let runs = if self.cuts.is_empty() {
+            1
+        } else {
+            RUNS_WITH_TRIALS
+        };
+        runs * estimate_work(&self.scenario, self.size.events) + self.events_of_extra_time
     }
 
     pub(super) fn is_larger_than(&self, other: &Case) -> bool {
@@ -167,17 +189,6 @@ pub(super) fn calculate_cost(draft: &Draft, scenario: &Scenario, outcome: &Outco
         + 0.0004 * pinned_text as f64
 }
 
-/// Two failures have the same reason if the same check fails first, with the same kind of
-/// violation.
-pub(crate) fn find_reason(outcome: &Outcome) -> Option<String> {
-    let violation = outcome.violation()?;
-
-    Some(match outcome.cause() {
-        Some(cause) => Cause::name_failure_kind(cause),
-        None => violation.name.to_owned(),
-    })
-}
-
 /// Reading a scenario file costs about as much time as this number of events.
 const EVENTS_PER_FILE: u64 = 300;
 /// Each of its tables adds this number.
@@ -187,19 +198,25 @@ const MIN_GAIN: f64 = 0.001;
 /// One fault or one operation less is a clear gain, and a rounder time is not.
 const CLEAR_GAIN: f64 = 0.15;
 
+/// The trials after a run take about as long as the run, and so does the second run of a cut.
+const RUNS_WITH_TRIALS: u64 = 3;
+
 fn estimate_work(scenario: &Scenario, events: u64) -> u64 {
     scenario.workload().cost.estimate(scenario.nodes, events)
 }
 
 fn count_work(scenario: &Scenario, outcome: &Outcome) -> u64 {
-    estimate_work(scenario, outcome.counters.events) + outcome.private().events_of_extra_time
+    let private = outcome.private();
+    let runs =
+        1 + u64::from(private.trials.is_some()) + u64::from(!private.kinds_of_cuts.is_empty());
+    runs * estimate_work(scenario, outcome.counters.events) + private.events_of_extra_time
 }
 
 pub(super) struct Search<'a> {
     pub(super) environment: &'a Environment<'a>,
     /// Ends a run early. [`Search::ignore_earlier_interrupt`] detaches it from the environment.
     pub(super) interrupt: Interrupt,
-    /// The result of [`find_reason`] for the original run. Every case has this reason.
+    /// The result of [`Outcome::name_failure`] for the original run. Every case has this reason.
     reason: String,
     /// True if the original run passes without its planted bugs. All variants must then pass
     /// without them too.
@@ -229,6 +246,8 @@ pub(super) struct Search<'a> {
     pub(super) gain_limit: Option<GainLimit>,
     /// False for the few runs without which the search has no result.
     pub(super) ends_runs_at_time_limit: bool,
+    /// If set, each variant looks for its own trial cuts, with so many trials. They resemble these.
+    pub(super) trials: Option<(Vec<(CrashKind, Survivors)>, u64)>,
 }
 
 /// The search expects a clear gain over `cost` before its work reaches `max_work`.
@@ -267,7 +286,7 @@ impl<'a> Search<'a> {
         let mut search = Search {
             environment,
             interrupt: environment.interrupt.clone(),
-            reason: find_reason(outcome)?,
+            reason: outcome.name_failure()?,
             has_control: false,
             is_last_step: false,
             exceeds_disk_limit: false,
@@ -280,6 +299,7 @@ impl<'a> Search<'a> {
             latencies: find_usual_latencies(scenario),
             gain_limit: None,
             ends_runs_at_time_limit: false,
+            trials: None,
         };
 
         let seed = outcome.forked_seed();
@@ -321,6 +341,37 @@ impl<'a> Search<'a> {
         outcome.ok().filter(|_| !self.is_past_time_limit())
     }
 
+    /// As `run`, but the result may have other trial cuts than `seed`, whose points an edit moves.
+    pub(super) fn run_variant(
+        &self,
+        scenario: &Scenario,
+        seed: &ForkedSeed,
+        max_events: u64,
+    ) -> Option<Outcome> {
+        let Some((cuts, max_trials)) = self.trials.clone().filter(|_| !self.is_last_step) else {
+            return self.run(scenario, seed, max_events);
+        };
+
+        let order = TrialOrder {
+            max_trials: Some(max_trials),
+            max_suspects: 1,
+            focus: Some(TrialFocus {
+                failure_kind: self.reason.clone(),
+                cuts,
+            }),
+            listener: None,
+        };
+
+        // The first run goes on behind the cut.
+        let max_events = max_events.saturating_mul(RUNS_WITH_TRIALS);
+        let run = |seed: &ForkedSeed| self.run(scenario, seed, max_events).ok_or(Done);
+        let has_failed = |outcome: &Outcome| self.has_same_reason(outcome);
+
+        let (mut outcome, trials) = order.execute(&seed.with_cuts(&[]), run, has_failed).ok()?;
+        outcome.private_mut().trials = trials.map(Box::new);
+        Some(outcome)
+    }
+
     fn is_past_time_limit(&self) -> bool {
         self.ends_runs_at_time_limit && (self.environment.elapsed_share)() >= 1.0
     }
@@ -331,7 +382,9 @@ impl<'a> Search<'a> {
             return false;
         }
 
-        find_reason(outcome).is_some_and(|reason| reason == self.reason)
+        outcome
+            .name_failure()
+            .is_some_and(|reason| reason == self.reason)
     }
 
     pub(super) fn record_injections(&self, scenario: &Scenario, seed: &ForkedSeed) -> InjectionLog {
@@ -398,7 +451,7 @@ impl<'a> Search<'a> {
                 break;
             }
 
-            let Some(outcome) = self.run(scenario, seed, max_events) else {
+            let Some(outcome) = self.run_variant(scenario, seed, max_events) else {
                 break;
             };
 
@@ -413,7 +466,7 @@ impl<'a> Search<'a> {
 
             if let Some(case) = Case::new(draft, scenario, &outcome)
                 && accepts(&case)
-                && self.has_original_cause(scenario, seed)
+                && self.has_original_cause(scenario, &case.seed)
             {
                 trial.found = Some(case);
                 break;
@@ -523,6 +576,7 @@ impl<'a> Search<'a> {
                 break;
             };
 
+            self.follow_cuts(&smaller);
             let earlier = std::mem::replace(best, smaller);
             if !has_explicit_faults(&earlier.draft) && self.model.is_none() {
                 self.random_cases.push(earlier);
@@ -537,6 +591,14 @@ impl<'a> Search<'a> {
         }
 
         best.cost < cost_before
+    }
+
+    /// From now on, each variant looks for the trial cuts of `case`, if it has any.
+    pub(super) fn follow_cuts(&mut self, case: &Case) {
+        const TRIALS_PER_CUT: u64 = 6;
+
+        let count = TRIALS_PER_CUT * case.cuts.len() as u64;
+        self.trials = (count > 0).then(|| (case.cuts.clone(), count));
     }
 
     /// Without a control run, only an unchanged run proves that the edit did not cause the failure.
@@ -684,7 +746,7 @@ impl<'a> Search<'a> {
         let max_events = MAX_GROWTH * limit_events(case);
         let run_seed = |index: u64| {
             let seed = Seed(seeds.start + index).into();
-            let outcome = self.run(&case.scenario, &seed, max_events)?;
+            let outcome = self.run_variant(&case.scenario, &seed, max_events)?;
             Some((
                 self.has_same_reason(&outcome),
                 count_work(&case.scenario, &outcome),
@@ -920,6 +982,10 @@ impl Watcher for RunLimit<'_> {
 
         self.events_left = self.events_left.saturating_sub(1);
         !self.events_left.is_multiple_of(EVENTS_PER_TIME_CHECK) || self.on_check_step()
+    }
+
+    fn on_hidden_event(&mut self) -> bool {
+        !(self.is_late)()
     }
 
     fn describe_reached_limit(&self) -> Option<String> {

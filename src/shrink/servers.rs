@@ -2,7 +2,11 @@
 //!
 //! No pin reaches the threads of a server, so each edit changes all that follows it. A removal
 //! of faults gains most, so it comes while the failure still has all its time and operations.
+//!
+//! A power cut must often hit a window of a millisecond, which each edit moves. So the last one
+//! becomes a trial cut, and each variant finds the window by its own trials.
 
+use super::draft::Draft;
 use super::edits::{
     Edit, find_start, list_large_edits, list_removals, list_workload_edits, round_down, round_up,
 };
@@ -20,6 +24,24 @@ const FEW_FAULTS: u64 = 8;
 pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let max_work = search.environment.max_work;
     let share = |percent: u64| max_work / 100 * percent;
+
+    let forbids_cuts = (best.scenario.servers()).is_some_and(|config| config.trial_cuts == Some(0));
+    if best.seed.list_cuts().is_empty() && !forbids_cuts {
+        best = replace_last_crash(search, &best).unwrap_or(best);
+    }
+    search.follow_cuts(&best);
+
+    if best.cut_at.is_some() {
+        let unused = list_unused_tables(search, &best);
+        let drafts = list_short_drafts(&best, unused);
+        if let Some(case) = drafts
+            .iter()
+            .find_map(|draft| search.reproduce(draft, &best.seed))
+        {
+            search.follow_cuts(&case);
+            best = case;
+        }
+    }
 
     remove_unused_tables(search, &mut best);
     if best.size.faults > FEW_FAULTS {
@@ -58,16 +80,66 @@ pub(super) fn occurs_at_one_moment(fault: &Settings) -> bool {
     }) && fault.latency("for").is_none_or(is_constant)
 }
 
-/// Many drawn faults wait for a moment that never comes.
-fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {
-    let log = search.record_injections(&best.scenario, &best.seed);
+/// Returns a case with a trial cut, if the run has lost its power, and some trial fails alike.
+fn replace_last_crash(search: &mut Search<'_>, case: &Case) -> Option<Case> {
+    /// Nothing is known about the state that the failure needs.
+    const TRIALS: u64 = 24;
 
-    let mut unused = Vec::new();
-    for (index, table) in (0..).zip(best.draft.list_fault_positions()) {
-        if log.faults.iter().all(|fault| fault.index != index) {
-            unused.push(table);
-        }
+    let log = search.record_injections(&case.scenario, &case.seed);
+    let mut faults = log.faults.iter();
+    let last = faults.rfind(|fault| fault.action.kind() == "crash")?;
+
+    // Without the crash, the run reaches the end of the sync that it has interrupted.
+    let table = *case.draft.list_fault_positions().get(last.index as usize)?;
+    let without = Edit::RemoveTables(vec![table]).apply(&case.draft);
+
+    search.trials = Some((Vec::new(), TRIALS));
+    let found = [&without, &case.draft].into_iter().find_map(|draft| {
+        let found = search.reproduce(draft, &case.seed);
+        found.filter(|found| found.cut_at.is_some() && found.size.faults <= case.size.faults)
+    });
+
+    search.trials = None;
+    found
+}
+
+/// Each draft ends soon after the cut of `case`. The first ones have the fewest faults.
+fn list_short_drafts(case: &Case, unused: Vec<usize>) -> Vec<Draft> {
+    const MIN_MARGIN: SimDuration = SimDuration::from_ms(100);
+
+    let at = case.cut_at.unwrap_or_default().since(SimTime::ZERO);
+    let end = round_up(
+        at + MIN_MARGIN.max(SimDuration::from_ns(at.as_ns() / 10)),
+        2,
+    );
+
+    let mut short = Edit::RemoveTables(unused).apply(&case.draft);
+    if SimTime::ZERO + end < case.scenario.end_of_workload() && case.scenario.clients.clients > 0 {
+        short = Edit::EndWorkload(end).apply(&short);
     }
+
+    let mut calm = short.clone();
+    for fault in &case.random_faults {
+        calm = fault.remove_from(&calm);
+    }
+
+    let keep_kinds = |kinds: &[&str]| {
+        let mut draft = calm.clone();
+        draft.retain_faults(|fault| {
+            fault
+                .text("kind")
+                .is_some_and(|kind| kinds.contains(&&*kind))
+        });
+        draft
+    };
+
+    let mut drafts = vec![keep_kinds(&[]), keep_kinds(&["admin"]), short];
+    drafts.dedup_by_key(|draft| draft.to_toml());
+    drafts
+}
+
+fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {
+    let unused = list_unused_tables(search, best);
 
     if !unused.is_empty()
         && let Some(case) =
@@ -76,6 +148,23 @@ fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {
     {
         *best = case;
     }
+}
+
+/// Many drawn faults wait for a moment that never comes.
+fn list_unused_tables(search: &Search<'_>, case: &Case) -> Vec<usize> {
+    let tables = case.draft.list_fault_positions();
+    if tables.is_empty() {
+        return tables;
+    }
+
+    let log = search.record_injections(&case.scenario, &case.seed);
+    let is_unused =
+        |(index, _): &(u32, usize)| log.faults.iter().all(|fault| fault.index != *index);
+    (0..)
+        .zip(tables)
+        .filter(is_unused)
+        .map(|(_, table)| table)
+        .collect()
 }
 
 fn list_fewer_faults(case: &Case) -> Vec<Edit> {
@@ -100,7 +189,7 @@ fn list_later_starts(case: &Case) -> Vec<Edit> {
 /// Final reads find a loss long after its cause.
 fn list_earlier_ends(case: &Case) -> Vec<Edit> {
     let end = case.scenario.start_of_recovery();
-    if case.scenario.clients.until.is_none() || case.ended < end {
+    if case.scenario.clients.until.is_none() || case.ended < end && case.cut_at.is_none() {
         return Vec::new();
     }
 

@@ -190,7 +190,7 @@ fn shrink_first_failure(text: &str, max_runs: u64, elapsed_share: f64) -> Shrunk
     };
     let shrunk = shrink(&scenario, &outcome, &environment).unwrap();
     let small = try_read(&shrunk.text).unwrap();
-    let reason = search::find_reason;
+    let reason = Outcome::name_failure;
     assert_eq!(
         reason(&registry::run(&small, small.seed, &mut ())),
         reason(&outcome),
@@ -387,7 +387,7 @@ fn reason_has_the_kind_of_contradiction_and_no_message() {
         for check in &mut outcome.checks {
             check.detail = None;
         }
-        find_reason(&outcome).unwrap()
+        outcome.name_failure().unwrap()
     };
 
     let stale = reason(include_str!(

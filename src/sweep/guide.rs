@@ -237,7 +237,7 @@ impl KnownStates {
         let state = &mut states[best];
         state.visits += 1;
 
-        let mut run = ForkedSeed::clone(&state.run);
+        let mut run = state.run.with_cuts(&[]);
         run.forks.push(Fork {
             at: state.at + SimDuration::from_ns(1),
             seed,

@@ -96,10 +96,11 @@ pub(crate) use watchdog::Watchdog;
 
 use std::ops::Range;
 
-use crate::base::Seed;
+use crate::base::{ForkedSeed, Seed};
 #[allow(deprecated)]
 #[doc(hidden)]
 pub use crate::deprecated::{Asked, Limits, Runner, climb};
+use crate::faults::TrialOrder;
 use crate::registry::Registry;
 pub use crate::report::ValueHistogram;
 use crate::run::{Outcome, Watcher};
@@ -144,7 +145,24 @@ impl Registry {
         let watchdog = Watchdog::new(|message| eprintln!("warning: {message}"));
         let watchdog = watchdog.unwrap_or_else(|why| panic!("{why}"));
         let interrupt = Interrupt::default().with_watchdog(watchdog);
-        let work = |i: u64| run_guarded(run, scenario, Seed(seeds.start + i), &mut (), &interrupt);
+        let work = |i: u64| {
+            let seed = Seed(seeds.start + i);
+            let run_seed = |seed: &ForkedSeed| {
+                run_guarded(
+                    run,
+                    &scenario.with_forks(seed),
+                    seed.seed,
+                    &mut (),
+                    &interrupt,
+                )
+            };
+
+            let seed = ForkedSeed::new(seed, scenario.forks_of_seed(seed));
+            let has_failed = |outcome: &Outcome| outcome.violation().is_some();
+            Ok(TrialOrder::default()
+                .execute(&seed, run_seed, has_failed)?
+                .0)
+        };
 
         let inspect = |_, outcome: Result<Outcome, Interrupted>| {
             inspect(outcome.unwrap_or_else(|Interrupted| interrupt.panic_with_error()));

@@ -27,6 +27,8 @@ enum Stage {
     Startup(u64),
     Run(SimTime),
     Checks,
+    /// With the number of finished ones.
+    Trials(u64),
 }
 
 impl RunProgress {
@@ -40,6 +42,8 @@ impl RunProgress {
         let stage = &mut lock(&self.position).stage;
         *stage = match *stage {
             Stage::Startup(events) => Stage::Startup(events + 1),
+            Stage::Checks => Stage::Trials(0),
+            Stage::Trials(count) => Stage::Trials(count),
             _ => Stage::Startup(1),
         };
     }
@@ -50,6 +54,10 @@ impl RunProgress {
 
     pub(super) fn begin_checks(&self) {
         lock(&self.position).stage = Stage::Checks;
+    }
+
+    pub(crate) fn count_trials(&self, count: u64) {
+        lock(&self.position).stage = Stage::Trials(count);
     }
 
     pub(super) fn keep_logs(&self, outcome: &Outcome) {
@@ -70,6 +78,7 @@ impl RunProgress {
             Stage::Startup(events) => format!("starting, {}", pluralize(events, "event", "events")),
             Stage::Run(now) => format!("{} of {duration} simulated", now.since(SimTime::ZERO)),
             Stage::Checks => "checking".to_owned(),
+            Stage::Trials(count) => format!("{} tried", pluralize(count, "crash", "crashes")),
         };
 
         match position.runs {

@@ -4,7 +4,7 @@
 //! 2. The table heading has the names of the columns.
 //! 3. The table has a row for each finished seed. In shard 0, a marked row for each regression seed
 //!    comes first.
-//! 4. If the sweep counts pairs, a marked line has the counts.
+//! 4. If the runs have tried cuts, a marked line has the counts. Another one has those of the pairs.
 //! 5. If the runs have started programs, a marked line has their hashes.
 //! 6. The last line has the number of unmarked rows and a checksum.
 
@@ -15,9 +15,11 @@ use std::path::Path;
 use super::pairs::PairCounts;
 use super::{Executables, PairCoverage, Record, SeedRange, Shard};
 use crate::base::{DIGEST_SCHEME, Digest, Seed};
+use crate::faults::TrialAccount;
 use crate::scenario::Scenario;
 
 const REGRESSION_MARK: &str = "regression ";
+const TRIALS_MARK: &str = "trials ";
 const PAIRS_MARK: &str = "pairs ";
 const EXECUTABLES_MARK: &str = "executables ";
 
@@ -151,6 +153,7 @@ pub(crate) struct ShardFile {
     /// The runs of the seeds in the regressions file.
     pub(crate) regressions: Vec<Record>,
     pub(crate) expected_records: u64,
+    pub(crate) trials: TrialAccount,
     pub(crate) pairs: Option<PairCounts>,
     /// Empty in the shards of earlier releases.
     pub(crate) executables: Executables,
@@ -159,6 +162,11 @@ pub(crate) struct ShardFile {
 impl ShardFile {
     pub(crate) fn format_regression_row(record: &Record) -> String {
         format!("{REGRESSION_MARK}{}", record.row())
+    }
+
+    pub(crate) fn format_trials(trials: &TrialAccount) -> String {
+        let counts = serde_json::to_string(trials);
+        TRIALS_MARK.to_owned() + &counts.expect("the counts have only lists and numbers")
     }
 
     pub(crate) fn format_pairs(pairs: &PairCoverage) -> String {
@@ -204,6 +212,9 @@ impl ShardFile {
         let records = lines.parse_rows(&lines.rows).map_err(damaged)?;
         let regressions = lines.parse_rows(&lines.regressions).map_err(damaged)?;
 
+        let trials = lines.trials.map(serde_json::from_str).transpose();
+        let trials = trials.map_err(|_| damaged("its trial cuts are invalid"))?;
+
         let parse_pairs = |json| PairCounts::parse(json).ok_or("its pairs are invalid");
         let pairs = lines.pairs.map(parse_pairs).transpose().map_err(damaged)?;
 
@@ -228,6 +239,7 @@ impl ShardFile {
             records,
             regressions,
             expected_records: own.count,
+            trials: trials.unwrap_or_default(),
             pairs,
             executables: executables.unwrap_or_default(),
         })
@@ -244,6 +256,7 @@ struct ShardLines<'a> {
     /// The rows of regression seeds, without their mark.
     regressions: Vec<&'a str>,
     rows: Vec<&'a str>,
+    trials: Option<&'a str>,
     pairs: Option<&'a str>,
     executables: Option<&'a str>,
     /// Completes each row of an earlier release.
@@ -272,6 +285,7 @@ impl<'a> ShardLines<'a> {
         let mut rows = table[regressions.len()..].to_vec();
         let executables = rows.pop_if(|line| line.starts_with(EXECUTABLES_MARK));
         let pairs = rows.pop_if(|line| line.starts_with(PAIRS_MARK));
+        let trials = rows.pop_if(|line| line.starts_with(TRIALS_MARK));
 
         let mut digest = Digest::new();
         for line in &lines {
@@ -285,6 +299,7 @@ impl<'a> ShardLines<'a> {
             header: lines[..heading].to_vec(),
             regressions,
             rows,
+            trials: trials.map(|line| &line[TRIALS_MARK.len()..]),
             pairs: pairs.map(|line| &line[PAIRS_MARK.len()..]),
             executables: executables.map(|line| &line[EXECUTABLES_MARK.len()..]),
             missing_cells,

@@ -40,6 +40,8 @@ pub(crate) struct SweepSummary {
     pub(crate) baseline: Option<Value>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) guided: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) trial_cuts: Option<Value>,
 }
 
 /// Ties a summary to its table: the sum of the digests of all rows, modulo 2^64.

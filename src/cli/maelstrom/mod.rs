@@ -9,13 +9,13 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 
 use super::execution::format_short_trace_line;
+use super::generated_scenario::{print_path, save_scenario};
 use super::run::{RunArguments, run_loaded_scenario};
 use super::run_options::SeedRange;
 use super::{CommandContext, Result, scenario_file};
 use crate::base::keys::ProgramFile;
 use crate::guest::RunnerKind;
-use crate::report::FileBatch;
-use crate::report::palette::{FAINT, WARNING, style_text};
+use crate::report::palette::{WARNING, style_text};
 use crate::run::{TraceLine, Watcher};
 use crate::scenario::Scenario;
 use crate::sweep::run_guarded;
@@ -58,7 +58,7 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
     let set = &flags.options.set;
     let scenario = scenario_file::load_scenario_from_text(session.protocols, &path, &text, set)?;
     scenario_file::prepare_programs(&scenario)?;
-    save_scenario(&path, &text)?;
+    save_scenario(&path, &text, scenario_text::COMMAND)?;
 
     print_logged_events(flags, &scenario, session)?;
 
@@ -69,15 +69,12 @@ pub(super) fn test_program(args: &MaelstromArguments, session: &mut CommandConte
         require_coverage: false,
         timeline: flags.timeline,
         latency_parts: false,
+        time_of_trials: None,
         options: flags.options.clone(),
     };
     run_loaded_scenario(&run, scenario, session)?;
 
-    if !session.quiet {
-        let label = style_text(FAINT, "scenario ");
-        writeln!(session.choose_output_stream(), "{label}{}", path.display())?;
-    }
-    Ok(())
+    print_path(&path, session)
 }
 
 /// The reader would find the same errors, but would show them in a file that the user has not seen.
@@ -113,25 +110,6 @@ fn choose_scenario_path(flags: &TestFlags) -> PathBuf {
         flags.options.out.join(name)
     };
     flags.scenario.clone().unwrap_or_else(default)
-}
-
-/// Replaces only a file that this command has written.
-fn save_scenario(path: &Path, text: &str) -> Result<()> {
-    let earlier = std::fs::read(path).unwrap_or_default();
-    if !earlier.is_empty() && !earlier.starts_with(scenario_text::HEADING.as_bytes()) {
-        let path = path.display();
-        let remedy = "name another file with `--scenario`";
-        return Err(format!("`{path}` exists, and is not from this command: {remedy}").into());
-    }
-
-    let folder = path
-        .parent()
-        .filter(|folder| !folder.as_os_str().is_empty());
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-
-    let mut batch = FileBatch::new(folder.unwrap_or(Path::new(".")))?;
-    batch.write(&name, |file| file.write_all(text.as_bytes()))?;
-    Ok(batch.save_files()?)
 }
 
 /// Runs the seed once more for the flags that begin with `--log`.

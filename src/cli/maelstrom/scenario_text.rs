@@ -1,15 +1,13 @@
 //! Writes the scenario that behaves as Maelstrom does with the same flags.
 
-use std::fmt::{Display, Write as _};
-
 use super::flags::{LatencyDistribution, Nemesis, TestFlags};
-use crate::base::keys::{SettingValue, Settings, quote_for_toml};
+use crate::base::keys::{SettingValue, Settings};
 use crate::base::{Latency, SimDuration};
+use crate::cli::generated_scenario::ScenarioText;
 use crate::scenario::NEWEST_EDITION;
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
-pub(super) const HEADING: &str = "# `atropos maelstrom test` wrote this file, and may replace it. \
-    To keep it, delete this line.\n";
+pub(super) const COMMAND: &str = "maelstrom test";
 
 /// Maelstrom's clients wait this long for a response.
 const CLIENT_TIMEOUT: SimDuration = SimDuration::from_secs(5);
@@ -17,29 +15,9 @@ const MIN_REGISTER_TIMEOUT: SimDuration = SimDuration::from_secs(1);
 const NEMESIS_INTERVAL: SimDuration = SimDuration::from_secs(10);
 const KEY_COUNT: u32 = 10;
 
-struct ScenarioText(String);
-
-impl ScenarioText {
-    fn table(&mut self, header: &str) {
-        let _ = write!(self.0, "\n{header}\n");
-    }
-
-    fn set(&mut self, key: &str, value: impl Display) {
-        let _ = writeln!(self.0, "{key} = {value}");
-    }
-
-    fn set_text(&mut self, key: &str, text: &str) {
-        self.set(key, quote_for_toml(text));
-    }
-
-    fn set_time(&mut self, key: &str, time: impl Into<Latency>) {
-        self.set(key, SettingValue::Latency(time.into()));
-    }
-}
-
 /// `program` is the path of the program from the folder of the scenario.
 pub(super) fn format_scenario(flags: &TestFlags, program: &str) -> String {
-    let mut text = ScenarioText(HEADING.to_owned());
+    let mut text = ScenarioText::new(COMMAND);
 
     text.set("edition", NEWEST_EDITION);
     text.set_text("protocol", "program");
@@ -64,7 +42,7 @@ pub(super) fn format_scenario(flags: &TestFlags, program: &str) -> String {
         text.set("levels", SettingValue::Texts(names));
     }
 
-    text.0
+    text.finish()
 }
 
 fn calculate_timeout(flags: &TestFlags) -> SimDuration {

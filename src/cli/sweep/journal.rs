@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::{SweepPlan, SweepScenario};
 use crate::base::{Digest, pluralize};
 use crate::cli::{CommandError, Result, results_folder};
+use crate::faults::TrialAccount;
 use crate::report::FileError;
 use crate::run::Ingredients;
 use crate::sweep::{
@@ -56,6 +57,8 @@ pub(super) struct RunEntry {
     pub(super) is_new_regression: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ingredients: Option<Ingredients>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) trials: Option<TrialAccount>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) guide: Option<GuideEntry>,
     /// Those that no earlier run had.

@@ -34,6 +34,7 @@ use super::{
     CommandContext, CommandError, ExitCode, Result, regressions, results_folder, scenario_file,
 };
 use crate::base::{ForkedSeed, Seed, SimTime, pluralize};
+use crate::faults::TrialOrder;
 use crate::report::palette::{FAINT, HEADING, style_text};
 use crate::report::wrap::wrap_text;
 use crate::report::{FileBatch, FileError};
@@ -671,7 +672,12 @@ fn run_all_seeds(
         let verification = Verification::select(scenario, plan.options.check_determinism, is_first);
         let known = (scenario, fingerprints[task.subject]);
         let (run, executables) = Executables::record(subject.find_home(), || {
-            FinishedRun::run_one_of_many_seeds(runner, known, &seed, verification, &interrupt)
+            // A regression keeps its seed, so it gets no cut.
+            let order = TrialOrder {
+                max_trials: task.regression.map(|_| 0),
+                ..TrialOrder::default()
+            };
+            FinishedRun::search_seed(runner, (known, &seed), order, verification, &interrupt)
         });
 
         match run {
@@ -719,6 +725,9 @@ fn run_all_seeds(
             .add_run(&outcome.forked_seed(), &outcome.private().caveats);
         if let (Some(ingredients), None) = (&outcome.private().ingredients, task.regression) {
             sweeps[task.subject].pairs.add_run(ingredients);
+        }
+        if let Some(trials) = &outcome.private().trials {
+            sweeps[task.subject].trials.add(trials);
         }
 
         // The summary counts such runs only as `unknown`.

@@ -18,6 +18,7 @@ use crate::cli::output::{
     format_verdict,
 };
 use crate::cli::{CommandContext, CommandError, ExitCode, Result, regressions, results_folder};
+use crate::faults::TrialAccount;
 use crate::report::figures::{FigureField, FigureGroup, OptionalFigure};
 use crate::report::headline::Headline;
 use crate::report::palette::{self, BAD, FAINT, HEADING, WARNING, style_text};
@@ -71,6 +72,7 @@ pub(crate) struct ScenarioSweep<'a> {
     pub(super) warnings: Vec<LocatedError>,
     pub(super) caveats: CaveatTally,
     pub(crate) pairs: PairCoverage,
+    pub(crate) trials: TrialAccount,
     levels_of_losses: LevelsOfLosses,
     /// Counts the runs that have a row in the table.
     seeds: SeedCounts,
@@ -262,6 +264,7 @@ impl<'a> ScenarioSweep<'a> {
             warnings: subject.scenario.warnings.clone(),
             caveats: CaveatTally::default(),
             pairs: PairCoverage::new(&subject.scenario),
+            trials: TrialAccount::default(),
             levels_of_losses: LevelsOfLosses::default(),
             seeds: SeedCounts::default(),
             first_permitted_loss: None,
@@ -671,7 +674,11 @@ impl<'a> ScenarioSweep<'a> {
             return Ok(());
         }
 
-        let mut saved = table.save_sweep_table(&self.summary(), &self.pairs, &self.executables)?;
+        let mut saved = table.save_sweep_table(
+            &self.summary(),
+            (&self.pairs, &self.trials),
+            &self.executables,
+        )?;
         if saved.is_table {
             saved.notes.extend(self.remove_old_failures());
         }
@@ -759,6 +766,7 @@ impl<'a> ScenarioSweep<'a> {
             hangs: self.hangs.values().cloned().collect(),
             baseline: self.judge_costs().map(|changes| json!(changes)),
             guided: self.plan.is_guided,
+            trial_cuts: (self.trials.points > 0).then(|| self.trials.to_json()),
         };
 
         summary.to_json(&self.subject.scenario, &self.statistics)
@@ -1103,6 +1111,7 @@ impl<'a> ScenarioSweep<'a> {
             statistics.summarize_faults(&self.list_applicable_faults()),
         ));
 
+        lines.extend(self.trials.summarize().map(|text| ("cuts", text)));
         lines.extend(self.pairs.summarize().map(|text| ("pairs", text)));
         lines.extend(self.pairs.summarize_drills().map(|text| ("drills", text)));
         lines.extend(

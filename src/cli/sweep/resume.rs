@@ -181,6 +181,9 @@ fn add_earlier_runs(
         if let Some(ingredients) = &run.ingredients {
             sweep.pairs.add_run(ingredients);
         }
+        if let Some(trials) = &run.trials {
+            sweep.trials.add(trials);
+        }
 
         for (path, line, column, message) in run.warnings {
             sweep.warnings.push(LocatedError {
@@ -255,6 +258,7 @@ impl ScenarioSweep<'_> {
             regression: additions.regression,
             is_new_regression: additions.is_new_regression,
             ingredients: (ingredients.filter(|_| additions.regression.is_none())).cloned(),
+            trials: outcome.private().trials.as_deref().cloned(),
             guide: additions.guide,
             executables,
             warnings,

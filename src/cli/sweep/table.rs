@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::{SweepPlan, SweepScenario};
 use crate::base::Digest;
 use crate::cli::results_folder;
+use crate::faults::TrialAccount;
 use crate::report::{FileBatch, FileError, PartialFileWriter, lock_folder};
 use crate::sweep::{Executables, PairCoverage, Record, SeedRange, Shard, ShardFile, ShardHeader};
 
@@ -144,10 +145,13 @@ impl SweepTable {
     pub(super) fn save_sweep_table(
         mut self,
         summary: &Value,
-        pairs: &PairCoverage,
+        (pairs, trials): (&PairCoverage, &TrialAccount),
         executables: &Executables,
     ) -> Result<SavedSweep, FileError> {
         if let Some((header, count)) = self.shard.take() {
+            if trials.points > 0 {
+                self.write_table_line(&ShardFile::format_trials(trials))?;
+            }
             if !pairs.is_empty() {
                 self.write_table_line(&ShardFile::format_pairs(pairs))?;
             }

@@ -1,7 +1,7 @@
 //! Hides the type of the protocol from the code that chooses and schedules faults, so that this
 //! code is compiled once.
 
-use crate::base::{NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::engine::CommandTimeout;
 use crate::engine::availability::ClusterView;
 use crate::engine::environment::Environment;
@@ -38,6 +38,8 @@ pub(super) trait FaultedWorld {
     );
 
     fn crash_node(&mut self, node: NodeId, wait: Option<SimDuration>);
+
+    fn kill_node(&mut self, node: NodeId);
 
     fn recover_node(&mut self, node: NodeId);
 
@@ -143,6 +145,18 @@ impl<P: Process, C> World<P, C> {
                 self.core.report_lost_message(link, &event, why, observer);
             }
             FaultEvent::ClearAll => self.observed_by(observer).erase().clear_all_faults(),
+            FaultEvent::TrialCut(cut) => {
+                self.observed_by(observer).erase().stop_hosts(cut.0, cut.1)
+            }
+            FaultEvent::EndOfTrialCut(seed) => {
+                let now = self.core.env.now;
+                self.core.env.decisions.change_seed(seed);
+                self.bring_back_all_nodes(now, observer);
+
+                for client in (0..self.core.env.clients.len() as u32).map(ClientId) {
+                    self.core.schedule_event(now, Event::StartClient { client });
+                }
+            }
             FaultEvent::Exit { node, incarnation } => {
                 if self.core.nodes[node.index()].is_incarnation_running(incarnation) {
                     self.kill_node(node, None, observer);
@@ -274,6 +288,10 @@ impl<P: Process, C, O: Observer<P>> FaultedWorld for ObservedWorld<'_, P, C, O> 
 
     fn crash_node(&mut self, node: NodeId, wait: Option<SimDuration>) {
         self.world.crash_node(node, wait, self.observer);
+    }
+
+    fn kill_node(&mut self, node: NodeId) {
+        self.world.kill_node(node, None, self.observer);
     }
 
     fn recover_node(&mut self, node: NodeId) {

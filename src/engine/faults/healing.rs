@@ -7,8 +7,10 @@ use super::faulted_world::{FaultReport, FaultedWorld};
 use crate::base::keys::Target;
 use crate::base::{Draw, NodeId, Probability, RandomStreamId, SimTime};
 use crate::engine::CommandTimeout;
+use crate::engine::event::FaultEvent;
 use crate::faults::FaultAction;
 use crate::network::Shape;
+use crate::process::HostStop;
 
 impl dyn FaultedWorld + '_ {
     /// Nodes that do not recover stay crashed or partitioned until the end of the run.
@@ -112,6 +114,36 @@ impl dyn FaultedWorld + '_ {
                 self.recover_node(node);
             }
         }
+    }
+
+    /// The last fault of a run with a trial cut, which `caller` has reached.
+    pub(super) fn stop_hosts(&mut self, caller: NodeId, stop: HostStop) {
+        let (target, nodes) = match stop.stops_all {
+            true => (Target::All, self.view().list_all_nodes()),
+            false => (Target::Nodes(vec![caller]), vec![caller]),
+        };
+        let action = match stop.is_kill {
+            true => FaultAction::Kill(target),
+            false => FaultAction::Crash(target),
+        };
+
+        self.report(FaultReport::Fault {
+            action: &action,
+            targets: &nodes,
+            lasts: Some(stop.lasts),
+        });
+        for &node in &nodes {
+            match stop.is_kill {
+                true => self.kill_node(node),
+                false => self.crash_node(node, None),
+            }
+        }
+
+        let env = self.env_mut();
+        env.latest_fault = env.now;
+        env.schedule.is_over = true;
+        env.schedule.stay_crashed = nodes;
+        self.schedule_after(Some(stop.lasts), FaultEvent::EndOfTrialCut(stop.seed));
     }
 
     /// Cuts off `node` from all other nodes at the time `at`. Clients still reach it.

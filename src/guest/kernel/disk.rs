@@ -1,6 +1,6 @@
 //! The disk of a host. It follows the calls of programs.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::fs;
 use std::io;
 use std::ops::Range;
@@ -35,6 +35,8 @@ pub(in crate::guest) struct Disk {
     /// When all mapped files were last searched for changes.
     searched_at: SimTime,
     pub(super) syncs: Syncs,
+    /// Only the real files know their present permissions.
+    pub(super) changed_inodes: BTreeSet<FileId>,
     /// The files of the last syncs that had data to write, the latest first.
     recently_synced: VecDeque<FileId>,
     pub(in crate::guest) events: Vec<DiskEvent>,
@@ -60,6 +62,7 @@ impl Disk {
             mappings: Mappings::default(),
             searched_at: SimTime::ZERO,
             syncs: Syncs::default(),
+            changed_inodes: BTreeSet::new(),
             recently_synced: VecDeque::new(),
             events: Vec::new(),
         };
@@ -175,6 +178,7 @@ impl Disk {
             }
             FileRequest::ChangeInode { file, reply, .. } => {
                 self.files.change_inode(find_id(file));
+                self.changed_inodes.insert(find_id(file));
                 reply.done()
             }
             FileRequest::KeepMappings { files, reply } => {
@@ -248,6 +252,20 @@ impl Disk {
     pub(super) fn end_processes(&mut self, has_ended: impl Fn(Caller) -> bool) {
         self.mappings.end_processes(has_ended);
         self.follow_released_mappings();
+    }
+
+    /// Does what the kernel has done by itself until now.
+    pub(in crate::guest) fn write_back(&mut self) {
+        self.files.write_back();
+    }
+
+    pub(in crate::guest) fn count_changes(&self) -> u64 {
+        self.files.last_change
+    }
+
+    /// True if a file was mapped since the last call. The order of such changes is unknown.
+    pub(in crate::guest) fn take_use_of_mappings(&mut self) -> bool {
+        self.mappings.take_use()
     }
 
     /// Ends the oldest sync, and returns the program that waits for it.
@@ -394,10 +412,13 @@ impl Disk {
     }
 
     /// Returns a real path of the file. Only the rename of a folder makes a search necessary.
-    fn locate(&self, id: FileId, folder: &OwnFolder) -> Option<PathBuf> {
+    pub(super) fn locate(&self, id: FileId, folder: &OwnFolder) -> Option<PathBuf> {
         let latest = folder.path().join(&self.files.files[&id].path);
         if fs::metadata(&latest).is_ok_and(|file| folder.find(identify(&file).0) == Some(id)) {
             return Some(latest);
+        }
+        if self.files.files[&id].links == 0 {
+            return None;
         }
 
         let mut paths = self.list_paths(folder.path()).into_iter();

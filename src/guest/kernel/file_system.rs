@@ -76,7 +76,7 @@ pub(super) struct FileSystem {
     /// The blocks of the files without a name, until it is known that no process has them open.
     pub(super) removed: BTreeMap<FileId, Blocks>,
     /// Contains all files with unsynced edits.
-    dirty_files: BTreeSet<FileId>,
+    pub(super) dirty_files: BTreeSet<FileId>,
     /// The file of each edit that ext4 has not yet written by itself, the oldest first.
     expiring: VecDeque<Change<FileId>>,
     /// Counts the files that the calls have looked at.
@@ -96,7 +96,7 @@ pub(super) struct File {
     /// Those of a file without a name are in `removed`.
     blocks: Blocks,
     /// The number of names that programs see, and of those that a crash can bring back.
-    links: u64,
+    pub(super) links: u64,
     durable_links: u64,
 
     /// The numbers of the last changes of the inode that `fsync` and `fdatasync` wait for.

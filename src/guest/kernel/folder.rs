@@ -165,6 +165,16 @@ impl OwnFolder {
         Ok(())
     }
 
+    pub(super) fn list_inodes(&self) -> &[Inode] {
+        &self.inodes
+    }
+
+    /// `inodes` are from an earlier time of this host, or of its twin in another simulation.
+    pub(super) fn restore_inodes(&mut self, inodes: &[Inode]) {
+        let replaced = inodes.len().min(self.inodes.len());
+        self.inodes.splice(..replaced, inodes.iter().copied());
+    }
+
     fn add(&mut self, file: Identity, device: u64, time: u64) -> FileId {
         let number = self.inodes.len() as FileId + 1;
         self.inodes.push(Inode {

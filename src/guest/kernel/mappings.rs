@@ -11,7 +11,7 @@ use std::path::Path;
 
 use super::Caller;
 use super::content::{Content, PAGE_BYTES, ZEROS};
-use super::edits::Piece;
+use super::edits::{ALL_PAGES, Piece};
 use super::file_system::FileId;
 use super::real_files::{identify, read_content, visit_pages};
 use crate::guest::wire::Identity;
@@ -20,6 +20,7 @@ use crate::guest::wire::Identity;
 pub(super) struct Mappings {
     by_process: BTreeMap<Caller, Vec<FileId>>,
     files: BTreeMap<FileId, MappedFile>,
+    was_used: bool,
 }
 
 pub(super) struct MappedFile {
@@ -33,6 +34,25 @@ pub(super) struct MappedFile {
 impl Mappings {
     pub(super) fn find(&mut self, file: FileId) -> Option<&mut MappedFile> {
         self.files.get_mut(&file)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.files.is_empty()
+    }
+
+    /// True if a file was mapped at any time since the last call.
+    pub(super) fn take_use(&mut self) -> bool {
+        std::mem::replace(&mut self.was_used, !self.files.is_empty())
+    }
+
+    /// Lists the changes that the file system has not learned of, each with its offset.
+    pub(super) fn list_unknown_changes(&self) -> Vec<(FileId, u64, Vec<u8>)> {
+        let mut all = Vec::new();
+        for (id, file) in &self.files {
+            let changes = file.list_changes(&ALL_PAGES).into_iter();
+            all.extend(changes.map(|(offset, bytes)| (*id, offset, bytes)));
+        }
+        all
     }
 
     pub(super) fn list_files(&self) -> Vec<FileId> {
@@ -55,6 +75,7 @@ impl Mappings {
             known,
         };
         self.files.insert(file, mapped);
+        self.was_used = true;
         Ok(())
     }
 
@@ -85,6 +106,14 @@ impl Mappings {
 impl MappedFile {
     /// Returns the part of each of these pages that has changed since the last call.
     pub(super) fn take_changes(&mut self, pages: &Range<u64>) -> Vec<Piece> {
+        let changes = self.list_changes(pages);
+        for (offset, bytes) in &changes {
+            self.known.write(*offset, bytes);
+        }
+        changes
+    }
+
+    fn list_changes(&self, pages: &Range<u64>) -> Vec<Piece> {
         let end = pages.end.saturating_mul(PAGE_BYTES).min(self.known.size);
         let mut changes = Vec::new();
 
@@ -101,10 +130,6 @@ impl MappedFile {
         };
         visit_pages(&self.real, pages.start * PAGE_BYTES..end, compare)
             .expect("an open file can be read");
-
-        for (offset, bytes) in &changes {
-            self.known.write(*offset, bytes);
-        }
         changes
     }
 }

@@ -5,11 +5,12 @@
 //!   is durable, with the `content`, the `blocks` and the unsynced `edits` of each file. `crash` and
 //!   `survival` draw the rest. `mappings` finds the changes that no call makes.
 //!   `disk` connects them with the `syncs`. `restore` applies a crash to the real files, `damage`
-//!   changes synced files, and `image` copies a whole disk.
+//!   changes synced files, and `image` copies a whole disk. `disk_copy` keeps one with all that is
+//!   unsynced, for the trial cuts, and `crash_draws` numbers its states.
 //! * `sockets` has the calls of TCP, `connection` the protocol, and `segment` its messages. `datagrams`
 //!   has UDP, and the sockets of `netlink`. `socket_index` finds them, `socket_table` lists
 //!   them for `/proc`, and `holders` knows their processes.
-//! * `sdk_output` collects the assertions of programs.
+//! * `sdk_output` collects the assertions of programs, and `transcript` the stdout of a crash test.
 //! * `processes` lets the programs of a host signal each other, and `shared_memory` has their segments.
 //!   `watches` has their common part of `inotify`.
 //!
@@ -25,11 +26,13 @@ mod blocks;
 mod connection;
 mod content;
 mod crash;
+mod crash_draws;
 #[cfg(test)]
 mod crash_states;
 mod damage;
 mod datagrams;
 mod disk;
+mod disk_copy;
 mod edits;
 mod file_system;
 mod folder;
@@ -57,6 +60,7 @@ mod syncs;
 mod tcp_information;
 #[cfg(test)]
 mod tests;
+mod transcript;
 mod watches;
 
 use std::cell::RefCell;
@@ -65,9 +69,12 @@ use std::io;
 use std::path::Path;
 use std::rc::Rc;
 
+pub(super) use crash::Loss;
+pub(crate) use crash_draws::NextSequence;
 pub(crate) use damage::DamageKind;
 pub(super) use disk::Disk;
 pub(crate) use disk::DiskEvent;
+pub(crate) use disk_copy::{DiskCopy, DiskStop, UnsyncedPart};
 pub(crate) use file_system::{DiskRules, FileSystemKind};
 use folder::OwnFolder;
 pub(super) use folder::{DATA, TEMPORARY};
@@ -82,6 +89,7 @@ pub(crate) use services::DeadPort;
 use shared_memory::{Origin, SharedMemory};
 pub(super) use sockets::{SocketEvent, Sockets};
 pub(crate) use syncs::SyncOutcome;
+pub(crate) use transcript::Transcript;
 use watches::Watches;
 
 use super::Inspection;
@@ -126,6 +134,8 @@ pub(super) struct Kernel {
     pub(super) max_memory_bytes: u64,
     /// The commands that have started, and the denied calls after which a program has continued.
     pub(super) precedents: BTreeSet<String>,
+    /// If set, it gets the stdout of all programs.
+    pub(super) transcript: Option<Rc<RefCell<Transcript>>>,
 }
 
 /// A socket on its way through a Unix socket.
@@ -182,6 +192,14 @@ impl KernelLink {
         }
 
         let Some((process, request)) = wire::parse_line(wire::REQUEST, line) else {
+            let kernel = self.kernel.borrow();
+            if let Some((transcript, devices)) =
+                kernel.transcript.as_ref().zip(kernel.devices.as_ref())
+            {
+                transcript
+                    .borrow_mut()
+                    .follow(line, devices.disk.count_changes());
+            }
             return false;
         };
 
@@ -214,6 +232,7 @@ impl Kernel {
             next_stop: None,
             max_memory_bytes: wire::MEMORY_BYTES,
             precedents: BTreeSet::new(),
+            transcript: None,
         })
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::ProgramIndex;
-use super::file_system::{FileId, FileSystem, Sync};
+use super::file_system::{FileId, FileSystem, Sync, SyncScope};
 use crate::guest::wire::Errno;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -57,6 +57,13 @@ impl Syncs {
             }
         }
         Some(program)
+    }
+
+    pub(super) fn find_oldest_file(&self) -> Option<FileId> {
+        match self.unfinished.front()?.1.scope {
+            SyncScope::File { id, .. } => Some(id),
+            SyncScope::All => None,
+        }
     }
 
     pub(super) fn has_failures(&self) -> bool {

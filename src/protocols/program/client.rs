@@ -1,11 +1,16 @@
 //! Clients as in Maelstrom: each stays with one node, has one open request, and never retries an
 //! operation of the workload.
 
+mod after_cut;
+
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 use serde_json::{Value as Json, json};
 
+use self::after_cut::Stage;
+pub(in crate::protocols) use self::after_cut::WorkloadProgress;
 use super::cluster::Cluster;
 use super::consumer::{Consumer, Offsets, record_send};
 use super::envelope::{Endpoint, Envelope};
@@ -54,6 +59,11 @@ pub(in crate::protocols) struct ClientPool {
     /// In `kafka`, the highest offset of each key that a node has acknowledged.
     acknowledged: Offsets,
     finished_clients: u32,
+    stage: Stage,
+    /// The highest process of the history so far.
+    last_process: u64,
+    /// True once a client has begun its final reads.
+    is_reading: bool,
     pub(in crate::protocols) account: ClientAccount,
 }
 
@@ -76,6 +86,8 @@ pub(in crate::protocols) struct MaelstromClient {
     pending: Option<Pending>,
     phase: Phase,
     final_reads: u64,
+    /// What the client has yet to ask after a trial cut.
+    last_operations: VecDeque<Operation>,
     consumer: Consumer,
 }
 
@@ -126,16 +138,27 @@ impl ClientPool {
             generator: Generator::new(config, nodes, clients.clients, clients.keys),
             acknowledged: Offsets::new(),
             finished_clients: 0,
+            stage: Stage::Usual,
+            last_process: 0,
+            is_reading: false,
             account: ClientAccount::default(),
         }
     }
 
     /// Without clients, only the duration ends a run.
     pub(super) fn is_complete(&self) -> bool {
-        self.clients > 0 && self.finished_clients == self.clients
+        match self.stage {
+            Stage::Stopped => false,
+            Stage::Over => true,
+            _ => self.clients > 0 && self.finished_clients == self.clients,
+        }
     }
 
     fn has_time_for_final_read(&self, now: SimTime) -> bool {
+        if let Stage::AfterCut { deadline, .. } = self.stage {
+            return now < deadline;
+        }
+
         let end = self.final_reads + self.timeout * MaelstromConfig::FINAL_READ_ATTEMPTS;
         self.awaits_recovery && now + FINAL_READ_PAUSE < end
     }
@@ -217,6 +240,10 @@ impl ClientPool {
 
 impl Client<ProgramNode> for MaelstromClient {
     fn start(&mut self, ctx: &mut Context) {
+        if self.pool.borrow().is_after_cut() {
+            return self.start_after_cut(ctx);
+        }
+
         self.process = ctx.id().0.into();
         self.begin_after_setup(ctx);
     }
@@ -251,6 +278,10 @@ impl Client<ProgramNode> for MaelstromClient {
             return self.accept_answer(pending, &Answer::Unknown, None, ctx);
         }
 
+        if self.pool.borrow().stage == Stage::Stopped {
+            return;
+        }
+
         match self.phase {
             Phase::Setup => self.begin_after_setup(ctx),
             Phase::Workload => {
@@ -277,6 +308,7 @@ impl MaelstromClient {
             pending: None,
             phase: Phase::Setup,
             final_reads: 0,
+            last_operations: VecDeque::new(),
             consumer: Consumer::default(),
         }
     }
@@ -311,6 +343,7 @@ impl MaelstromClient {
 
     fn start_final_reads(&mut self, ctx: &mut Context) {
         self.phase = Phase::FinalReads;
+        self.pool.borrow_mut().is_reading = true;
 
         let workload = self.pool.borrow().workload;
         match workload {
@@ -319,7 +352,7 @@ impl MaelstromClient {
                 self.invoke(Operation::Poll, ctx);
             }
             _ if workload.has_final_reads() => self.invoke_final_read(ctx),
-            _ => self.pool.borrow_mut().finished_clients += 1,
+            _ => self.invoke_last_operation(ctx),
         }
     }
 
@@ -520,6 +553,7 @@ impl MaelstromClient {
         if kind == Kind::Info {
             pool.generator.count_unknown_outcome(operation);
             self.process += u64::from(pool.clients);
+            pool.last_process = pool.last_process.max(self.process);
             self.consumer = Consumer::default();
         }
 
@@ -528,9 +562,14 @@ impl MaelstromClient {
             let node = pool.find_node_of(ctx.id());
             pool.account.finally_read.insert(node);
         }
+        let is_stopped = pool.stage == Stage::Stopped;
         drop(pool);
 
         match operation {
+            _ if is_stopped => {}
+            _ if !self.last_operations.is_empty() => {
+                self.continue_last_operations(kind == Kind::Ok, ctx);
+            }
             Operation::FinalWatch(_) => {
                 self.continue_final_watches(kind == Kind::Ok, has_progress, ctx);
             }

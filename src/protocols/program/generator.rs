@@ -215,6 +215,7 @@ impl Step {
 }
 
 /// All clients share the generator, so that written values are unique.
+#[derive(Clone)]
 pub(super) struct Generator {
     config: MaelstromConfig,
     clients: u32,
@@ -228,7 +229,7 @@ pub(super) struct Generator {
     pub(super) watchers: Vec<Watcher>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct ActiveKey {
     key: i64,
     uses: u32,
@@ -294,6 +295,35 @@ impl Generator {
             MaelstromWorkload::Queue => Operation::Drain,
             MaelstromWorkload::Watch => Operation::FinalWatch(self.watchers[client.index()].after),
             _ => Operation::FinalRead,
+        }
+    }
+
+    /// Returns what `reader` asks after a trial cut, in a workload without final reads. The result is
+    /// never empty.
+    pub(super) fn list_last_operations(&self, reader: ClientId, readers: u32) -> Vec<Operation> {
+        /// A generator that has lost its state repeats one of its last ids.
+        const IDS: usize = 8;
+
+        let keys = 0..self.next_key;
+        match self.config.workload {
+            MaelstromWorkload::LinKv => keys.map(Operation::ReadKey).collect(),
+            MaelstromWorkload::Bank => vec![Operation::ReadAccounts(self.count_accounts() as i64)],
+            MaelstromWorkload::UniqueIds => vec![Operation::Generate; IDS],
+            MaelstromWorkload::Test => vec![Operation::RunTest],
+            workload if workload.has_steps() => {
+                let reads = Vec::from_iter(keys.map(|key| Step {
+                    f: "r",
+                    key,
+                    value: None,
+                }));
+
+                let parts = reads.chunks(self.config.max_steps as usize);
+                let first = reader.index() % parts.len();
+                let own = parts.skip(first).step_by(readers as usize);
+                own.map(|steps| Operation::Transaction(steps.to_vec()))
+                    .collect()
+            }
+            _ => vec![Operation::Echo("Please echo".to_owned())],
         }
     }
 

@@ -57,6 +57,8 @@ pub(in crate::protocols) enum Failure {
     /// A native node has exited in its first start, before it has read any input.
     Start(String),
     Setup(String),
+    /// The command `check` of a crash test has rejected a state.
+    Check(String),
     /// Too many messages, although each turn ends.
     Storm(String),
     Output {
@@ -99,6 +101,7 @@ impl Failure {
             Failure::Output { .. } => "bad-output",
             Failure::Start(_) => "start",
             Failure::Setup(_) => "setup",
+            Failure::Check(_) => "check",
         }
     }
 }
@@ -108,7 +111,10 @@ impl fmt::Display for Failure {
         match self {
             Failure::Guest(failure) => write!(f, "{failure}"),
             Failure::Server { name, cause } => write!(f, "runs `{name}`, which {cause}"),
-            Failure::Start(text) | Failure::Setup(text) | Failure::Storm(text) => f.write_str(text),
+            Failure::Start(text)
+            | Failure::Setup(text)
+            | Failure::Check(text)
+            | Failure::Storm(text) => f.write_str(text),
             Failure::Output { line, why } => {
                 write!(f, "printed `{}`: {why}", shorten_message(line))
             }
@@ -132,6 +138,8 @@ pub(in crate::protocols) struct ProgramRecords {
     pub(in crate::protocols) assertions: AssertionAccount,
     /// True once a phase before the run of real servers has reached its goal.
     pub(in crate::protocols) is_phase_complete: bool,
+    /// See [`Monitor::own_workload`].
+    pub(in crate::protocols) own_workload: Option<(&'static str, u64)>,
 }
 
 impl ProgramRecords {
@@ -321,6 +329,10 @@ impl Monitor<Observation> for ProgramMonitor {
             _ => ObservationMeaning::Other,
         };
         summary
+    }
+
+    fn own_workload(&self) -> Option<(&'static str, u64)> {
+        self.records.borrow().own_workload
     }
 
     fn is_workload_complete(&self) -> bool {

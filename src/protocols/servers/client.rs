@@ -55,6 +55,7 @@ pub(super) struct ServerClient {
 /// Keeps the request of the workload from the network.
 struct Relay<'a, 'b> {
     outer: &'a mut Context<'b>,
+    deployment: &'a Deployment,
     request: Option<(RequestId, Envelope)>,
 }
 
@@ -65,6 +66,10 @@ impl Client<ServerNode> for ServerClient {
         }
 
         self.id = Some(ctx.id());
+        if self.deployment.cuts.borrow().has_occurred() {
+            return self.start_after_cut(ctx);
+        }
+
         let own = Address::from(ctx.id());
         self.host = self.deployment.hosts_of_clients.borrow_mut().remove(&own);
 
@@ -170,6 +175,39 @@ impl ServerClient {
         } else {
             self.start_client(ctx);
         }
+    }
+
+    /// The driver may wait for a dead connection, so a new process reads.
+    fn start_after_cut(&mut self, ctx: &mut Context) {
+        let history = std::mem::take(&mut self.deployment.cuts.borrow_mut().history);
+        for event in history {
+            let time = Some(ctx.now());
+            ctx.record(Event { time, ..event });
+        }
+
+        self.deployment.resume_after_cut(ctx.now());
+        self.request = None;
+        self.has_started_workload = false;
+        self.relay(ctx, |workload, relay| workload.give_up(relay));
+
+        if let Some(host) = &mut self.host {
+            host.kill(PROGRAM);
+        }
+
+        if !self.deployment.pool.borrow().is_reader(ctx.id()) {
+            self.deployment
+                .account
+                .borrow_mut()
+                .ready_clients
+                .insert(ctx.id());
+        } else if self.host.is_none() {
+            self.boot(ctx);
+        } else if self.runs_tests() {
+            self.begin_requests(ctx);
+        } else {
+            self.start_client(ctx);
+        }
+        self.run(ctx, |_| {});
     }
 
     fn continue_after_startup(&mut self, ctx: &mut Context) {
@@ -427,6 +465,7 @@ impl ServerClient {
     ) {
         let mut relay = Relay {
             outer: ctx,
+            deployment: &self.deployment,
             request: None,
         };
         act(&mut self.workload, &mut relay);
@@ -534,6 +573,10 @@ impl ClientHost<ProgramNode> for Relay<'_, '_> {
     }
 
     fn record(&mut self, event: Event) {
+        if let Some(recording) = &mut self.deployment.cuts.borrow_mut().recording {
+            let now = self.deployment.to_time_of_hosts(self.outer.now());
+            recording.add_event(self.outer.id(), now, &event);
+        }
         self.outer.record(event);
     }
 }

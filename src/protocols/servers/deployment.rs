@@ -7,11 +7,14 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use super::assertions::{doubt_unread_output, read_assertions};
+use super::cuts::{Cuts, PendingStop};
 use super::tasks::Tasks;
 use crate::base::{Address, Digest, NodeId, Probability, SimDuration, SimTime};
 use crate::guest::{
-    DiskImage, GuestFailure, Host, START_OF_RUN_NS, SdkProbe, Segment, ServerConfig,
+    DiskImage, DiskStop, GuestFailure, Host, START_OF_RUN_NS, SdkProbe, Segment, ServerConfig,
+    Transcript,
 };
+use crate::protocols::program::client::ClientPool;
 use crate::protocols::program::monitor::ProgramRecords;
 use crate::workload::{AssertionAccount, DeadServer, MessageCounts, ServerAccount};
 
@@ -37,6 +40,24 @@ pub(super) struct Conditions {
     pub(super) end_of_faults: SimTime,
     /// True with `liveness.core`.
     pub(super) may_keep_faults: bool,
+    /// The key `swarm.max_down`, or else the number of nodes.
+    pub(super) max_down: u32,
+    /// The keys `recovery` and `ready_timeout`.
+    pub(super) times_of_recovery: [SimDuration; 2],
+}
+
+impl Conditions {
+    pub(super) fn cuts_all_hosts(&self) -> bool {
+        self.max_down >= self.counts[0]
+    }
+
+    /// A trial cannot keep the processes of the hosts that stay up, so it keeps all their files.
+    pub(super) fn select_stop(&self, node: NodeId, of_point: NodeId, stop: DiskStop) -> DiskStop {
+        match node == of_point || self.cuts_all_hosts() {
+            true => stop,
+            false => DiskStop::KillBefore(u64::MAX),
+        }
+    }
 }
 
 pub(super) struct Deployment {
@@ -63,6 +84,16 @@ pub(super) struct Deployment {
     /// The latest report of a client, with its term.
     pub(super) leader: Cell<Option<(NodeId, u64)>>,
     last_term: Cell<u64>,
+
+    pub(super) pool: Rc<RefCell<ClientPool>>,
+    pub(super) cuts: RefCell<Cuts>,
+
+    /// What the command `run` of a crash test has printed.
+    pub(super) transcript: Rc<RefCell<Transcript>>,
+    /// The number of the last change of a file before `run`.
+    pub(super) earlier_changes: Cell<u64>,
+    /// True if `run` was killed before it had any effect.
+    pub(super) is_untouched: Cell<bool>,
 
     pub(super) records: Rc<RefCell<ProgramRecords>>,
     pub(super) account: RefCell<ServerAccount>,
@@ -92,6 +123,9 @@ pub(super) struct Machine {
     pub(super) crashes: u64,
     pub(super) lost_disks: u64,
     pub(super) corrupt_records: usize,
+    /// True if the disk is from another simulation, in which a fault has damaged it.
+    pub(super) has_older_damage: bool,
+    pub(super) pending_stop: Option<PendingStop>,
     /// The files as the scenario has them. The servers may have changed them since.
     pub(super) installed: BTreeMap<&'static str, String>,
     /// Those that the prepared disk has got.
@@ -106,8 +140,19 @@ pub(super) struct Conduct {
     pub(super) is_daemon: bool,
 }
 
+impl Machine {
+    pub(super) fn is_damaged(&self) -> bool {
+        self.corrupt_records > 0 || self.has_older_damage
+    }
+}
+
 impl Deployment {
-    pub(super) fn new(conditions: Conditions, phase: Phase, images: Arc<[DiskImage]>) -> Self {
+    pub(super) fn new(
+        conditions: Conditions,
+        phase: Phase,
+        images: Arc<[DiskImage]>,
+        pool: Rc<RefCell<ClientPool>>,
+    ) -> Self {
         let counts = conditions.counts;
 
         Deployment {
@@ -124,6 +169,11 @@ impl Deployment {
             removed: RefCell::default(),
             leader: Cell::new(None),
             last_term: Cell::new(0),
+            pool,
+            cuts: RefCell::default(),
+            transcript: Rc::default(),
+            earlier_changes: Cell::new(0),
+            is_untouched: Cell::new(false),
             records: Rc::new(RefCell::new(ProgramRecords::new(counts[0], counts[1]))),
             account: RefCell::new(ServerAccount::default()),
             segments: Cell::default(),
@@ -286,6 +336,11 @@ impl Deployment {
 
     pub(super) fn take_account(&self) -> ServerAccount {
         let mut account = self.account.take();
+        account.unreached_cut = self.cuts.borrow().find_next();
+
+        if self.machines.iter().any(|one| one.borrow().is_damaged()) {
+            account.end_of_recovery = None;
+        }
 
         for (node, machine) in (0..).zip(&self.machines) {
             let (node, machine) = (NodeId(node), machine.borrow());

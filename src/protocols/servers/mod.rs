@@ -6,6 +6,8 @@
 //!   `commands`.
 //! * `client` runs the user's client program on a host of its own, and gives it the requests of
 //!   the workload.
+//! * `cuts` tries the power cuts that a run has passed. `crash_test` runs a command and its check in
+//!   place of servers and clients.
 //! * `assertions` reads what programs assert about themselves.
 //! * `deployment` has what outlasts a crash, and what nodes and clients share.
 
@@ -21,6 +23,8 @@
 mod assertions;
 mod client;
 mod commands;
+mod crash_test;
+mod cuts;
 mod deployment;
 mod node;
 mod protocol;

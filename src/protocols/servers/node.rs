@@ -9,6 +9,8 @@ use std::io;
 use std::rc::Rc;
 
 use super::commands::Command;
+use super::crash_test::CrashTest;
+use super::cuts::PendingStop;
 use super::deployment::{Conduct, Deployment, Machine, Phase, refuse_after};
 use super::tasks::Tasks;
 use super::templates::{HostPlan, ProcessPlan};
@@ -57,6 +59,9 @@ pub(super) struct ServerNode {
     pub(super) deployment: Rc<Deployment>,
     pub(super) plan: HostPlan,
     pub(super) tasks: Tasks,
+    pub(super) crash_test: Option<CrashTest>,
+    /// On the steady clock.
+    pub(super) next_point: Option<SimTime>,
 
     /// The time on the steady clock at which each process that does not run will start.
     pub(super) starts: BTreeMap<usize, SimTime>,
@@ -137,19 +142,34 @@ impl Process for ServerNode {
             HostPlan::default()
         });
 
+        let deployment = &config.deployment;
+        let is_after_cut = deployment.cuts.borrow().has_occurred();
+        let is_first_start = boot.kind == BootKind::First && !is_after_cut;
+
+        // A host that a trial cut has spared can start while the others are down.
+        if deployment.machines[ctx.id().index()]
+            .borrow()
+            .pending_stop
+            .is_some()
+        {
+            deployment.resume_after_cut(ctx.inspect_machine().simulated_time);
+        }
+
         let mut node = ServerNode {
             id: ctx.id(),
             config: Rc::clone(&config.servers),
             deployment: Rc::clone(&config.deployment),
             plan,
             tasks: Tasks::default(),
+            crash_test: None,
+            next_point: None,
             starts: BTreeMap::new(),
             blocks_clients_until: SimTime::ZERO,
             clock_offset: 0,
             records: VecDeque::new(),
             reported_term: None,
-            is_first_start: boot.kind == BootKind::First,
-            is_recovering: boot.kind != BootKind::First,
+            is_first_start,
+            is_recovering: !is_first_start,
             may_stop: false,
             failed_starts: None,
             is_stopping: false,
@@ -179,6 +199,13 @@ impl Process for ServerNode {
     }
 
     fn on_timer(&mut self, _: Wake, ctx: &mut Context<Self>) {
+        let machine = self.deployment.machines[self.id.index()].borrow();
+        let now = self.read_time(&machine, ctx).steady;
+        drop(machine);
+
+        if self.next_point.is_some_and(|at| at <= now) {
+            self.pass_point(false, ctx);
+        }
         self.run(ctx, |_, _, _| {});
     }
 
@@ -198,6 +225,7 @@ impl Process for ServerNode {
             _ => SyncOutcome::Durable,
         };
 
+        self.pass_point(true, ctx);
         self.may_stop |= outcome == SyncOutcome::Failed;
         self.run(ctx, |_, host, _| host.end_sync(outcome));
         ctx.report_moment(&SYNCED, None);
@@ -275,6 +303,7 @@ impl ServerNode {
             Phase::Startup => Tasks::with_steps(&self.plan.form, time.steady + START_SPREAD),
             Phase::Run => Tasks::default(),
         };
+        self.plan_crash_test(start);
 
         if let Err(error) = self.prepare_files(machine, boot, ctx) {
             machine.host = None;
@@ -327,6 +356,7 @@ impl ServerNode {
         ctx: &mut Context<Self>,
     ) -> io::Result<()> {
         let time = self.read_time(machine, ctx);
+        let pending_stop = machine.pending_stop.take();
         let is_new = machine.host.is_none();
         let host = match &mut machine.host {
             Some(host) => host,
@@ -344,16 +374,25 @@ impl ServerNode {
         let is_replaced =
             std::mem::replace(&mut machine.lost_disks, state.lost_disks) != state.lost_disks;
 
+        // In a trial, the host is new, but has the disk of an earlier one.
+        let has_crashed = has_crashed || (is_new && pending_stop.is_some());
+        let is_new = is_new && pending_stop.is_none();
+
         if is_replaced {
             host.replace_disk()?;
             machine.installed.clear();
             machine.corrupt_records = 0;
-        } else if has_crashed {
-            let at = last_crash.since(SimTime::ZERO);
-            log(format!("after its crash at {at}, the host starts"), ctx);
+        } else if has_crashed || pending_stop.is_some() {
+            if has_crashed {
+                let at = last_crash.since(SimTime::ZERO);
+                log(format!("after its crash at {at}, the host starts"), ctx);
+            }
 
             let last_crash = self.deployment.to_time_of_hosts(last_crash);
-            let [lost, torn] = host.crash_disk(last_crash, &mut ctx.random())?;
+            let [lost, torn] = match pending_stop {
+                Some(PendingStop { disk, stop }) => host.start_from(&disk, stop)?,
+                None => host.crash_disk(last_crash, &mut ctx.random())?,
+            };
 
             let mut account = self.deployment.account.borrow_mut();
             account.writes_lost += lost;
@@ -371,7 +410,7 @@ impl ServerNode {
         }
 
         // A server may refuse to start with damaged files.
-        self.may_stop = corrupt > 0;
+        self.may_stop = corrupt > 0 || machine.has_older_damage;
 
         host.set_time(time, false);
         if is_new {
@@ -407,7 +446,7 @@ impl ServerNode {
         let deployment = Rc::clone(&self.deployment);
         let machine = &mut *deployment.machines[self.id.index()].borrow_mut();
         let time = self.read_time(machine, ctx);
-        let Some(host) = &mut machine.host else {
+        let (Some(host), None) = (&mut machine.host, &machine.pending_stop) else {
             return;
         };
 
@@ -429,13 +468,23 @@ impl ServerNode {
             !is_due
         });
         self.start_due_step(host, ctx);
+        self.start_due_test(host, ctx);
 
-        for event in host.run() {
+        let mut events = host.run();
+        let kill = self.kill_if_due(&mut events, machine, ctx);
+        for event in events {
             self.handle(event, machine, ctx);
         }
 
+        if let Some(text) = kill {
+            return log(text, ctx);
+        }
+        self.plan_point(machine, time.steady);
+
         let sleep = machine.host.as_ref().and_then(Host::find_sleep);
         let starts = self.starts.values().chain(&self.tasks.next_step);
+        let test = self.crash_test.and_then(|test| test.start);
+        let starts = starts.chain(&test).chain(&self.next_point);
         let starts = starts.map(|start| start.since(time.steady));
         match starts.chain(sleep).min() {
             Some(sleep) => ctx.set_timer_until_step(Wake, sleep),
@@ -466,6 +515,11 @@ impl ServerNode {
                 ctx.observe(Observation::Reported(
                     self.attribute(index, format!("thread {call}")),
                 ));
+            }
+            // The command of a crash test ends with its last process.
+            HostEvent::Output(_, Output::Detaches) if self.crash_test.is_some() => {}
+            HostEvent::Ended(_, failure, end) if self.crash_test.is_some() => {
+                self.end_test((failure, end), machine, ctx);
             }
             HostEvent::Output(index, Output::Detaches) if self.is_task(index) => {
                 self.detach_task(index, machine, ctx);
@@ -525,6 +579,10 @@ impl ServerNode {
             ctx.reply(client, NO_REQUEST, segment);
 
             if is_answer {
+                if let Some(recording) = &mut self.deployment.cuts.borrow_mut().recording {
+                    recording.add_answer(client, self.read_time(machine, ctx).simulated);
+                }
+
                 self.is_recovering = false;
                 self.failed_starts = None;
                 ctx.report_moment(&ANSWERS, None);
@@ -665,7 +723,8 @@ impl ServerNode {
         let now = ctx.inspect_machine().simulated_time;
         let conditions = &self.deployment.conditions;
         let is_run = self.deployment.phase.get() == Phase::Run;
-        if !is_run || now < conditions.end_of_faults || conditions.may_keep_faults {
+        let has_faults = now < conditions.end_of_faults || conditions.may_keep_faults;
+        if !is_run || (has_faults && !self.deployment.cuts.borrow().has_occurred()) {
             return None;
         }
 
@@ -678,6 +737,7 @@ impl ServerNode {
     /// The processes of a host share its log.
     fn attribute(&self, index: usize, text: String) -> String {
         let name = match self.plan.processes.get(index) {
+            _ if self.crash_test.is_some() => return text,
             Some(_) if self.plan.processes.len() == 1 => return text,
             Some(process) => &process.name,
             None => self.tasks.find_name(index).unwrap_or_default(),

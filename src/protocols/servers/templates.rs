@@ -26,6 +26,8 @@ pub(super) struct HostPlan {
     pub(super) form: Vec<ProcessPlan>,
     /// Each path with its content.
     pub(super) files: Vec<(&'static str, String)>,
+    /// The commands `run` and `check`.
+    pub(super) crash_test: Option<[CommandLine; 2]>,
 }
 
 #[derive(Clone, Debug)]
@@ -48,7 +50,11 @@ impl HostPlan {
         let templates = Templates::new(config, node, nodes);
         let form = if node.0 == 0 { &config.form[..] } else { &[] };
 
+        let run = templates.render_script("run", config.run.as_deref())?;
+        let check = templates.render_script("check", config.check.as_deref())?;
+
         Ok(HostPlan {
+            crash_test: run.zip(check).map(Into::into),
             files: templates.render_files()?,
             processes: templates.render_commands("processes", &config.processes)?,
             prepare: templates.render_commands("prepare", &config.prepare)?,
@@ -67,7 +73,13 @@ impl<'a> Templates<'a> {
             ("hosts", Vec::from_iter(hosts).into()),
         ]);
 
-        values.extend((config.bin.iter()).map(|bin| ("bin", name_in_program_folder(bin).into())));
+        if let Some(bin) = config.bin.as_ref().map(name_in_program_folder) {
+            let (folder, _) = bin.rsplit_once('/').unwrap_or_default();
+            values.insert("bin_folder", folder.into());
+            values.insert("bin", bin.into());
+        }
+
+        // A scenario may have had its own `bin_folder` first.
         for (name, text) in &config.variables.0 {
             values.insert(name, text.as_str().into());
         }
@@ -132,6 +144,26 @@ impl<'a> Templates<'a> {
             });
         }
         Ok(plans)
+    }
+
+    /// The script is the last argument of the command.
+    fn render_script(
+        &self,
+        key: &'static str,
+        template: Option<&str>,
+    ) -> Result<Option<CommandLine>, KeyProblem> {
+        let Some(template) = template else {
+            return Ok(None);
+        };
+
+        let script = render(template, &self.values, self.config);
+        let script = script.map_err(|why| KeyProblem::new(key, why))?;
+        if script.trim().is_empty() {
+            return Err(KeyProblem::new(key, "expected a command"));
+        }
+
+        let words = vec!["sh".to_owned(), "-c".to_owned(), script];
+        Ok(Some(create_command(Vec::new(), words, self.config)))
     }
 
     fn render_command(
@@ -205,7 +237,9 @@ fn render(source: &str, values: &Value, config: &ServerConfig) -> Result<String,
                 format!("expected a template with at most {MAX_STEPS} steps")
             }
             None => explain(error),
-            Some(name) if name == "bin" => "`{{ bin }}` needs the key `bin`".to_owned(),
+            Some(name) if name == "bin" || name == "bin_folder" => {
+                format!("`{{{{ {name} }}}}` needs the key `bin`")
+            }
             Some(name) if name == "peer" => "only the `commands` have `peer`".to_owned(),
             Some(name) => {
                 let mut known = VARIABLES[..VARIABLES.len() - 1].to_vec();
@@ -244,12 +278,20 @@ fn split_command(line: &str, config: &ServerConfig) -> Result<Option<CommandLine
         return Err("expected a program after the variables".to_owned());
     }
 
+    Ok(Some(create_command(variables, words, config)))
+}
+
+fn create_command(
+    variables: Vec<String>,
+    mut words: Vec<String>,
+    config: &ServerConfig,
+) -> CommandLine {
     let anchor = config.bin.as_ref().or(config.client.as_ref());
-    Ok(Some(CommandLine {
+    CommandLine {
         variables,
         program: words.remove(0),
         arguments: words,
         interpreter: None,
         anchor: anchor.map(|file| PathBuf::from(&file.path)),
-    }))
+    }
 }

@@ -44,6 +44,12 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["process_restarts"];
             /// with servers: the time that the cluster has taken to become ready before the run
             ["ready_after_ms"];
+            /// with [trial cuts](../servers/cuts.md): the points of the run, and the trials after it
+            ["cut_points", "trial_cuts"];
+            /// the trials without a verdict, and the failed ones whose second run has passed
+            ["trial_cuts_unjudged", "trial_cuts_unconfirmed"];
+            /// in a crash test: the trials after a kill, and 1 if no state is left
+            ["trial_kills", "all_states_tried"];
         },
     },
     OutputTable {

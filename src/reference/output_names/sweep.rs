@@ -106,6 +106,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["failed_regression_seeds"];
             /// the runs with an [endless handler](#endless-handlers); absent if there are none
             ["hangs": "seed", "reason"];
+            /// the [trial cuts](servers/cuts.md) of all runs, and their kinds of state; absent without any point
+            ["trial_cuts": "points", "trials", "kills", "unjudged", "unconfirmed", "passed_kinds", "tried_kinds"];
             /// the comparison with a [baseline](#baselines); absent without one
             ["baseline"];
             /// simulated time of all runs together

@@ -75,7 +75,7 @@ pub fn unfold(scenario: &Scenario, seed: Seed) -> Cow<'_, Scenario> {
 /// Returns the scenario of a single run, with the seed and all random faults and settings.
 pub fn create_scenario_for_seed(scenario: &Scenario, seed: Seed) -> Scenario {
     let mut of_run = unfold(scenario, seed).into_owned();
-    let seed = ForkedSeed::new(seed, scenario.list_changes_of_seed(seed));
+    let seed = ForkedSeed::new(seed, scenario.forks_of_seed(seed)).with_version(None);
 
     of_run.set_seed(seed);
     of_run

@@ -80,6 +80,7 @@ pub(super) fn draw_tables(plan: &Plan<'_>, baseline: &ScenarioSettings<'_>) -> G
     variations::apply_variations(plan, baseline, &mut drawn);
     if let Some(servers) = &plan.servers {
         servers.draw_variables(plan, &mut drawn.protocol);
+        servers.allow_trial_cuts(plan, &mut drawn.protocol);
     }
 
     for generator in &plan.usable_generators {

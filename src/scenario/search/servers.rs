@@ -154,6 +154,23 @@ impl<'a> Servers<'a> {
         drawn.insert_setting(VARIABLES, SettingValue::Table(chosen));
     }
 
+    pub(super) fn allow_trial_cuts(&self, plan: &Plan<'_>, drawn: &mut Settings) {
+        /// The trials then take about as long as the run. Each starts all hosts.
+        const OF_ONE_HOST: u64 = 12;
+        const OF_CLUSTER: u64 = 6;
+
+        let is_set = self.config.trial_cuts.is_some() || self.config.run.is_some();
+        if is_set || !plan.swarm.kinds.contains(&"crash") {
+            return;
+        }
+
+        let count = match self.scenario.nodes {
+            1 => OF_ONE_HOST,
+            _ => OF_CLUSTER,
+        };
+        drawn.insert_setting("trial_cuts", SettingValue::Count(count));
+    }
+
     pub(super) fn have_steps(&self) -> bool {
         self.workload.has_steps()
     }

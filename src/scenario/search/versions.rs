@@ -122,6 +122,8 @@ impl Scenario {
 
     /// The `scenario.toml` of a run draws nothing, so it accepts every version.
     pub(crate) fn check_version_of_seed(&self, seed: &ForkedSeed) -> Result<(), String> {
+        self.check_cuts_of_seed(seed)?;
+
         let own = self
             .swarm
             .as_ref()

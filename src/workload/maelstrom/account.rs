@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use crate::base::{ClientId, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, NodeId, SimDuration, SimTime, TrialCut};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct ClientAccount {
@@ -161,6 +161,12 @@ pub(crate) struct ServerAccount {
     pub(crate) ready_after: Option<SimDuration>,
     /// Names the command of `prepare` or `form` that a host has not finished.
     pub(crate) open_steps: BTreeMap<NodeId, String>,
+    /// The key of the command of a crash test that has not ended.
+    pub(crate) open_command: Option<&'static str>,
+    /// The time by which the cluster must serve again after a trial cut. Damaged files excuse it.
+    pub(crate) end_of_recovery: Option<SimTime>,
+    /// A trial cut of the seed whose point the run does not have.
+    pub(crate) unreached_cut: Option<TrialCut>,
 }
 
 /// A host is up, but has refused clients until the end of the run, on a port that has served them before.

@@ -6,6 +6,7 @@
 mod assertions;
 mod client_starts;
 mod commands;
+mod crash_tests;
 mod editions;
 mod erasures;
 mod explanations;

@@ -249,10 +249,11 @@ fn some_seeds_of_transactions_race_without_faults() {
     assert!(seeds.iter().all(|seed| !seed.contains("[[faults]]")));
 }
 
+/// After a kill, the store serves an element that it has not synced, so only its promises count.
 fn create_search() -> Folder {
     let top = "edition = 2\nnodes = 1\npreset = 'deep'\nduration = '2s'";
     let servers = "processes = ['{{ bin }} serve {{ mode }}']\nworkload = 'g-set'\n\
-                   variables.mode = ['sync', 'no-sync']\nrecovery = '1s'";
+                   variables.mode = ['sync', 'no-sync']\nrecovery = '1s'\nonly_final_reads = true";
     write_scenario(&STORE, top, servers, "[clients]\ncount = 1")
 }
 
@@ -297,7 +298,7 @@ fn shrink_keeps_only_the_crash_at_its_moment() {
             "target = 0; for = '1ms'; when = 'answers-unsynced'",
         ),
     ];
-    let processes = "processes = ['{{ bin }} serve late-sync']";
+    let processes = "processes = ['{{ bin }} serve late-sync']\ntrial_cuts = 0";
     let folder = create_ready_store(1, processes, &faults.concat());
 
     let report = parse_results(

@@ -4,6 +4,7 @@
 
 mod client_module;
 mod gallery;
+mod trial_cuts;
 
 use super::{has_interpreter, parse_results};
 use crate::folder::Folder;

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::base::{Draw, Probability, SimDuration};
+use crate::base::{Probability, SimDuration};
 use crate::guest::kernel::content::{Content, PAGE_BYTES, find_pages};
+use crate::guest::kernel::crash_draws::{NextSequence, NumberedDraws};
 use crate::guest::kernel::edits::ALL_PAGES;
 use crate::guest::kernel::file_system::{
     DiskRules, File, FileId, FileSystem, FileSystemKind, Name, SyncScope, TICK,
@@ -119,59 +120,19 @@ fn find_name(files: &FileSystem, path: &str) -> Name {
 /// Crashes a copy of `files` with each sequence of draws.
 pub(super) fn list_states(files: &FileSystem) -> BTreeSet<String> {
     let mut states = BTreeSet::new();
-    let mut draws = AllDraws::default();
+    let mut number = 0;
 
     loop {
         let mut copy = files.clone();
+        let mut draws = NumberedDraws::new(number);
         copy.crash(&mut draws);
         states.insert(describe_state(&copy));
 
-        if !draws.advance() {
-            return states;
-        }
-    }
-}
-
-/// Walks through the tree of all draws, depth first.
-#[derive(Default)]
-struct AllDraws {
-    /// The result and the bound of each draw.
-    path: Vec<(u64, u64)>,
-    used: usize,
-}
-
-impl AllDraws {
-    /// Returns false after the last sequence.
-    fn advance(&mut self) -> bool {
-        self.used = 0;
-
-        while let Some((result, bound)) = self.path.pop() {
-            if result + 1 < bound {
-                self.path.push((result + 1, bound));
-                return true;
-            }
-        }
-        false
-    }
-}
-
-impl Draw for AllDraws {
-    fn next_u64(&mut self) -> u64 {
-        unreachable!("a crash draws only from few alternatives")
-    }
-
-    fn below(&mut self, bound: u64) -> u64 {
-        if self.used == self.path.len() {
-            self.path.push((0, bound));
-        }
-
-        self.used += 1;
-        self.path[self.used - 1].0
-    }
-
-    fn chance(&mut self, probability: Probability) -> bool {
-        let is_open = ![Probability::NEVER, Probability::ALWAYS].contains(&probability);
-        probability == Probability::ALWAYS || (is_open && self.below(2) == 0)
+        number = match draws.find_next() {
+            NextSequence::Numbered(next) => next,
+            NextSequence::TooLong => panic!("the program has too many states"),
+            NextSequence::None => return states,
+        };
     }
 }
 

@@ -15,7 +15,7 @@ use super::real_files::{convert_name, identify, make_node, set_mode, symlink, wr
 use crate::base::Draw;
 use crate::guest::scratch::remove_folder;
 use crate::guest::wire::linux::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IRWXU};
-use spared::SparedFiles;
+pub(super) use spared::SparedFiles;
 
 impl Disk {
     /// Replaces the real files by those that have survived. No program may run.
@@ -58,6 +58,20 @@ impl Disk {
 
         self.restore(&paths, &kept, folder)?;
         Ok(losses)
+    }
+
+    /// Replaces all real files by those of the model, which must have no unsynced change.
+    pub(super) fn rebuild_real_folder(&mut self, folder: &mut OwnFolder) -> io::Result<()> {
+        let mut kept = BTreeSet::new();
+
+        for id in &self.roots {
+            let root = folder.path().join(&self.files.files[id].path);
+            set_mode(&root, MODE_OF_FOLDER)?;
+            remove_changed_files(&root, &BTreeSet::new(), &mut kept)?;
+            folder.replace(&root, *id)?;
+        }
+
+        self.restore(&self.list_paths(folder.path()), &kept, folder)
     }
 
     /// Creates the `paths` that are not `kept`.

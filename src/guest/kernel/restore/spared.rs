@@ -8,7 +8,7 @@ use crate::guest::kernel::content::Content;
 use crate::guest::kernel::file_system::{File, FileId, FileSystem, Name};
 use crate::guest::wire::linux::{S_IFDIR, S_IFMT};
 
-pub(super) struct SparedFiles {
+pub(in crate::guest::kernel) struct SparedFiles {
     names: BTreeMap<Name, Option<FileId>>,
     contents: BTreeMap<FileId, Content>,
 }
@@ -16,7 +16,7 @@ pub(super) struct SparedFiles {
 impl SparedFiles {
     /// Call this function before the crash. The `paths` are those of its losses. A lost name is
     /// spared together with the content of its file.
-    pub(super) fn copy(system: &FileSystem, paths: &[String]) -> Option<Self> {
+    pub(in crate::guest::kernel) fn copy(system: &FileSystem, paths: &[String]) -> Option<Self> {
         paths.first()?;
         let is_spared = |path: &[u8]| {
             paths
@@ -46,7 +46,7 @@ impl SparedFiles {
     }
 
     /// Call this function after the crash.
-    pub(super) fn restore(self, system: &mut FileSystem) {
+    pub(in crate::guest::kernel) fn restore(self, system: &mut FileSystem) {
         for (name, id) in self.names {
             let Some(id) = id else {
                 system.stored_names.remove(&name);

@@ -4,16 +4,17 @@
 //! to the run. All times of the scenario and of its results thus count from readiness. If an earlier
 //! phase fails, it is repeated as the run, so that it has logs, a trace and an explanation.
 
-use std::cell::RefCell;
 use std::rc::Rc;
 
 use super::failed_assertions::add_assertions;
 use super::prepared_disks::{Prepared, find_or_prepare};
+use super::recoveries::run_with_cuts;
 use crate::base::keys::Settings;
 use crate::base::{Digest, Seed, SimTime};
 use crate::check::Verdict;
+use crate::faults::TrialOrder;
 use crate::guest::ServerConfig;
-use crate::protocols::program::client::{ClientPool, MaelstromClient};
+use crate::protocols::program::client::MaelstromClient;
 use crate::protocols::program::cluster::Cluster;
 use crate::protocols::program::monitor::{ProgramMonitor, ProgramRecords};
 use crate::protocols::program::protocol::{create_client_pool, explain_silence};
@@ -30,6 +31,7 @@ const SEED_OF_PREPARATION: Seed = Seed(0);
 
 pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     let config = ServerConfig::from_settings(&scenario.protocol_settings);
+    let order = TrialOrder::take();
 
     let preparation = || scenario.isolate_hosts(config.ready_timeout);
     let prepare = || prepare_disks(&preparation(), watcher);
@@ -46,7 +48,8 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
 
     let awaits_clients = config.await_ready && scenario.clients.clients > 0;
     if !awaits_clients && config.form.is_empty() {
-        return Phases::new(scenario, Phase::Run, prepared).show(scenario, seed, watcher);
+        let phases = Phases::new(scenario, Phase::Run, prepared);
+        return run_with_cuts(phases, order, scenario, seed, watcher);
     }
 
     let startup = scenario.without_faults(config.ready_timeout);
@@ -61,7 +64,7 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
     };
 
     phases.deployment.begin_run(outcome.ended);
-    phases.show(scenario, seed, watcher)
+    run_with_cuts(phases, order, scenario, seed, watcher)
 }
 
 fn prepare_disks(
@@ -88,17 +91,17 @@ enum IncompletePhase {
 }
 
 /// What the phases of one run share.
-struct Phases {
-    deployment: Rc<Deployment>,
+pub(super) struct Phases {
+    pub(super) deployment: Rc<Deployment>,
     cluster: Rc<Cluster>,
-    pool: Rc<RefCell<ClientPool>>,
 }
 
 impl Phases {
-    fn new(scenario: &Scenario, first: Phase, prepared: Prepared) -> Self {
+    pub(super) fn new(scenario: &Scenario, first: Phase, prepared: Prepared) -> Self {
         let workload = MaelstromConfig::read(&scenario.protocol_settings);
         let cluster = Cluster::new(workload, scenario.nodes, scenario.clients.clients);
 
+        let config = ServerConfig::from_settings(&scenario.protocol_settings);
         let healing = scenario.liveness.healing;
         let conditions = Conditions {
             counts: [scenario.nodes, scenario.clients.clients],
@@ -106,18 +109,19 @@ impl Phases {
             memory_bytes: scenario.limits.memory_bytes,
             end_of_faults: healing.map_or(SimTime::MAX, |healing| healing.at),
             may_keep_faults: healing.is_some_and(|healing| !healing.core.is_zero()),
+            max_down: scenario.max_down.unwrap_or(scenario.nodes),
+            times_of_recovery: [workload.recovery, config.ready_timeout],
         };
 
         let pool = create_client_pool(scenario, workload);
         pool.borrow_mut().awaits_recovery = true;
 
-        let deployment = Deployment::new(conditions, first, prepared.images);
+        let deployment = Deployment::new(conditions, first, prepared.images, pool);
         deployment.records.borrow_mut().assertions = prepared.assertions;
 
         Phases {
             deployment: Rc::new(deployment),
             cluster: Rc::new(cluster),
-            pool,
         }
     }
 
@@ -151,7 +155,12 @@ impl Phases {
     }
 
     /// Simulates the current phase as the run.
-    fn show(self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
+    pub(super) fn show(
+        self,
+        scenario: &Scenario,
+        seed: Seed,
+        watcher: &mut dyn Watcher,
+    ) -> Outcome {
         self.deployment.is_shown.set(true);
 
         let records = Rc::clone(&self.deployment.records);
@@ -162,6 +171,12 @@ impl Phases {
 
         add_assertions(&records.borrow().assertions, &mut outcome);
         explain_silence(None, &mut outcome);
+
+        // A crash test has no history.
+        if scenario.is_crash_test() {
+            outcome.not_judged.clear();
+            outcome.losses = None;
+        }
         outcome
     }
 
@@ -176,7 +191,8 @@ impl Phases {
         let common = read_config(&scenario.protocol_settings);
 
         let create_client = |_| {
-            let workload = MaelstromClient::new(Rc::clone(&self.cluster), Rc::clone(&self.pool));
+            let workload =
+                MaelstromClient::new(Rc::clone(&self.cluster), Rc::clone(&self.deployment.pool));
             let deployment = Rc::clone(&self.deployment);
             ServerClient::new(Rc::clone(&common.servers), deployment, workload)
         };
@@ -187,12 +203,15 @@ impl Phases {
             .with_node_settings(scenario, read_config)
             .with_admin_commands(Command::parse)
             .with_clients(clients)
-            .with_monitor(ProgramMonitor::new(Rc::clone(&self.pool), records))
+            .with_monitor(ProgramMonitor::new(
+                Rc::clone(&self.deployment.pool),
+                records,
+            ))
     }
 
     fn create_report(&self) -> ProgramReport {
         let deployment = &self.deployment;
-        let mut clients = std::mem::take(&mut self.pool.borrow_mut().account);
+        let mut clients = std::mem::take(&mut deployment.pool.borrow_mut().account);
         clients.silence = self.cluster.find_silence();
 
         let mut assertions = deployment.take_assertions();
@@ -203,6 +222,7 @@ impl Phases {
             has_failed_client,
             mut reached_limit,
             is_phase_complete,
+            own_workload,
             ..
         } = deployment.records.take();
 
@@ -211,7 +231,15 @@ impl Phases {
             reached_limit = reached_limit.or(refusal.take());
             assertions.failure = is_phase_complete.then(|| first.clone());
         }
-        deployment.records.borrow_mut().assertions = assertions.clone();
+
+        // Without clients, the assertions of the servers are the only evidence.
+        let met = || ("assertion", assertions.requirements.values().sum());
+        let has_clients = deployment.conditions.counts[1] > 0;
+
+        let mut records = deployment.records.borrow_mut();
+        records.own_workload = own_workload.or_else(|| (!has_clients).then(met));
+        records.assertions = assertions.clone();
+        drop(records);
 
         ProgramReport::new(clients, deployment.segments.get(), logs, refusal)
             .with_servers(deployment.take_account(), client_logs)
@@ -223,10 +251,14 @@ impl Phases {
 }
 
 /// Shows nothing of a phase, but lets the user interrupt it.
-struct HiddenPhase<'a>(&'a mut dyn Watcher);
+pub(super) struct HiddenPhase<'a>(pub(super) &'a mut dyn Watcher);
 
 impl Watcher for HiddenPhase<'_> {
     fn on_event(&mut self, _: Digest) -> bool {
+        self.0.on_hidden_event()
+    }
+
+    fn on_check_step(&mut self) -> bool {
         self.0.on_hidden_event()
     }
 }

@@ -3,6 +3,7 @@
 mod failed_assertions;
 mod life_cycle;
 mod prepared_disks;
+mod recoveries;
 
 use std::collections::BTreeSet;
 
@@ -56,7 +57,11 @@ const SECTION: Section = Section {
 const KEYS_OF_CLIENTS: [&str; 3] = ["client", "client_arguments", "client_interpreter"];
 /// The disk and the network of a host outlast its processes.
 const KEYS_OF_MACHINES: [&str; 3] = ["file_system", "disk_bytes", "segment_bytes"];
-const KEYS_OF_CLUSTER: [&str; 6] = [
+const KEYS_OF_CLUSTER: [&str; 10] = [
+    "trial_cuts",
+    "run",
+    "check",
+    "only_kills",
     "form",
     "await_ready",
     "ready_timeout",
@@ -69,7 +74,9 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let config = ServerConfig::from_settings(settings);
     let mut problems = Vec::from_iter(check_environment(&config.environment).err());
 
-    if config.client.is_none() {
+    if config.run.is_some() || config.check.is_some() {
+        problems.extend(check_crash_test(&config, around).err());
+    } else if config.client.is_none() {
         let message = "expected the path of a program, as in `client = \"client.py\"`";
         problems.push(KeyProblem::new("client", message));
     }
@@ -95,6 +102,26 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
 
     problems.extend(around.declare_effects(|effects| declare_effects(&config, settings, effects)));
     problems
+}
+
+fn check_crash_test(
+    config: &ServerConfig,
+    around: &ValidationContext<'_>,
+) -> Result<(), KeyProblem> {
+    let (key, message) = match (&config.run, &config.check) {
+        (Some(_), None) => ("run", "a crash test also needs `check`"),
+        (None, _) => ("check", "a crash test also needs `run`"),
+        _ if !config.processes.is_empty() => {
+            ("processes", "a crash test has only `run` and `check`")
+        }
+        _ if !config.form.is_empty() => ("form", "a crash test forms no cluster: use `prepare`"),
+        _ if config.client.is_some() => ("client", "a crash test has no clients"),
+        _ if around.nodes.is_some_and(|nodes| nodes != 1) => {
+            ("run", "a crash test needs `nodes = 1`")
+        }
+        _ => return Ok(()),
+    };
+    Err(KeyProblem::new(key, message))
 }
 
 fn check_names(config: &ServerConfig, features: &FeatureConfig) -> Result<(), KeyProblem> {
@@ -134,6 +161,8 @@ fn find_unused_variable(config: &ServerConfig) -> Option<KeyProblem> {
     let templates = (config.processes.iter())
         .chain(&config.prepare)
         .chain(&config.form)
+        .chain(&config.run)
+        .chain(&config.check)
         .chain(named.map(|(_, template)| template));
 
     let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '_';
@@ -209,7 +238,7 @@ fn check_templates(config: &ServerConfig, nodes: u32) -> Result<(), KeyProblem> 
         }
     }
 
-    if !has_process {
+    if !has_process && config.run.is_none() && config.check.is_none() {
         let message = "expected a command, as in `processes = [\"redis-server\"]`";
         return Err(KeyProblem::new("processes", message));
     }
@@ -222,7 +251,17 @@ fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Eff
     let has_clients = effects.scenario().clients.clients > 0;
     effects.require(has_clients, "there are no clients", ["await_ready"]);
     effects.require(
-        config.await_ready || !config.form.is_empty() || !config.prepare.is_empty(),
+        config.run.is_some(),
+        "this is no crash test",
+        ["only_kills"],
+    );
+
+    let has_cuts = config.run.is_some()
+        || effects.scenario().swarm.is_some()
+        || config.trial_cuts.is_some_and(|count| count > 0)
+        || !effects.scenario().forked_seed().list_cuts().is_empty();
+    effects.require(
+        config.await_ready || has_cuts || !config.form.is_empty() || !config.prepare.is_empty(),
         "nothing precedes the run: set `await_ready`",
         ["ready_timeout"],
     );

@@ -100,6 +100,11 @@ fn serve_connection(mut stream: &TcpStream, server: &Mutex<Server>) -> io::Resul
             _ => server.lock().unwrap().answer(&request),
         };
         stream.write_all(format!("{response}\n").as_bytes())?;
+
+        let server = server.lock().unwrap();
+        if server.switch == "syncs-late" {
+            server.file.sync_data()?;
+        }
     }
 }
 
@@ -115,6 +120,18 @@ impl Server {
         // A crash can cut the last line short, and a kill can leave it unsynced.
         text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
         file.set_len(text.len() as u64)?;
+
+        match switch {
+            _ if text.is_empty() => {}
+            "exits-in-recovery" => std::process::exit(1),
+            "hangs-in-recovery" => sleep(Duration::from_secs(3_600)),
+            "rewrites-in-recovery" => {
+                file.set_len(0)?;
+                file.sync_all()?;
+                file.write_all(text.as_bytes())?;
+            }
+            _ => {}
+        }
         file.sync_all()?;
         File::open(".")?.sync_all()?;
 
@@ -276,7 +293,7 @@ impl Server {
         let position = self.log.last().map_or(0, |last| last.position) + POSITION_STEP;
         let line = format!("{position} {changes:?}\n");
         let written = self.file.write_all(line.as_bytes());
-        if written.and_then(|()| self.file.sync_data()).is_err() {
+        if written.is_err() || (self.switch != "syncs-late" && self.file.sync_data().is_err()) {
             std::process::exit(1);
         }
 

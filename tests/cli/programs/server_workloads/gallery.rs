@@ -27,7 +27,7 @@ const SWITCHES: [[&str; 4]; 3] = [
 ];
 
 /// Switches between spaces, and the reason why they pass.
-type Passes = &'static [(&'static str, &'static str)];
+pub(super) type Passes = &'static [(&'static str, &'static str)];
 
 const IN_ALL_ROWS: Passes = &[
     ("answers-late", "legal: unknown outcome"),
@@ -44,7 +44,7 @@ const COUNTER: Passes = &[
 ];
 const NO_FINAL_READ: (&str, &str) = ("loses-at-rest", "missed: no final read");
 
-const ROWS: &[(&str, Passes)] = &[
+pub(super) const ROWS: &[(&str, Passes)] = &[
     (
         "echo",
         &[(
@@ -105,7 +105,7 @@ const ROWS: &[(&str, Passes)] = &[
     ),
 ];
 
-fn write_scenario(workload: &str, switch: &str, top: &str, servers: &str) -> Folder {
+pub(super) fn write_scenario(workload: &str, switch: &str, top: &str, servers: &str) -> Folder {
     let folder = Folder::new("gallery");
     let arguments = if workload == "test" { "['test']" } else { "[]" };
 

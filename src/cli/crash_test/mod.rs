@@ -1,0 +1,171 @@
+//! `atropos crash-test`: turns two commands into the scenario of a crash test, and runs it.
+
+mod templates;
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+
+use self::templates::Templates;
+use super::generated_scenario::{ScenarioText, print_path, save_scenario};
+use super::run::{RunArguments, run_loaded_scenario};
+use super::run_options::{RunOptions, parse_simulated_time};
+use super::{CommandContext, CommandError, Result, results_folder, scenario_file};
+use crate::base::keys::SettingValue;
+use crate::base::{SimDuration, SimTime};
+use crate::scenario::{NEWEST_EDITION, Scenario};
+use crate::sweep::{Stopwatch, run_guarded};
+
+const COMMAND: &str = "crash-test";
+/// In simulated time, in which a sync takes about a millisecond, and computing takes nothing.
+const MAX_DURATION: SimDuration = SimDuration::from_secs(600);
+
+const EXAMPLE: &str = "\
+Example:
+  atropos crash-test --run './writer db' --check './verify db'
+
+The commands are lines of `sh`, and run in an empty folder on a simulated disk. They can name the programs and \
+scripts of the current folder as usual, and read any other file by its absolute path.";
+
+/// Check the files of any program after each kill and power cut
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLE)]
+pub(super) struct CrashTestArguments {
+    /// Run this command once. It prints a line whenever it has promised something
+    #[arg(long, value_name = "COMMAND", value_parser = parse_command)]
+    run: String,
+    /// Run this command on each state that a crash can leave. Its stdin has the lines until the
+    /// crash, and an exit code other than 0 is a violation
+    #[arg(long, value_name = "COMMAND", value_parser = parse_command)]
+    check: String,
+    /// Fill the folder with this command first. Its files are durable. Can be repeated
+    #[arg(long, value_name = "COMMAND", value_parser = parse_command)]
+    prepare: Vec<String>,
+    /// Try states for this much real time, such as 10m [default: at most 2,000 states]
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
+    time: Option<SimTime>,
+    /// Try no power cuts, for a program that only promises to survive a kill
+    #[arg(long)]
+    only_kills: bool,
+    /// Give the commands this variable. A name alone keeps your value. Can be repeated
+    #[arg(long, value_name = "NAME[=VALUE]")]
+    env: Vec<String>,
+    /// Override a value of the scenario, as in servers.file_system=strict. Can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Write the scenario to FILE [default: DIR/crash-test.toml]
+    #[arg(long, value_name = "FILE")]
+    scenario: Option<PathBuf>,
+    /// Write the results to DIR/SCENARIO/SEED/
+    #[arg(long, value_name = "DIR", default_value = results_folder::DEFAULT)]
+    out: PathBuf,
+    /// Print the result as one object in JSON
+    #[arg(long)]
+    pub(super) json: bool,
+}
+
+fn parse_command(text: &str) -> Result<String, String> {
+    match text.trim() {
+        "" => Err("expected a command".to_owned()),
+        _ => Ok(text.to_owned()),
+    }
+}
+
+pub(super) fn test_crashes(args: &CrashTestArguments, session: &mut CommandContext) -> Result<()> {
+    let watch = Stopwatch::start();
+    let default_path = || args.out.join(format!("{COMMAND}.toml"));
+    let path = args.scenario.clone().unwrap_or_else(default_path);
+
+    let text = format_scenario(args, path.parent().unwrap_or(Path::new("")));
+    let scenario =
+        scenario_file::load_scenario_from_text(session.protocols, &path, &text, &args.set)?;
+    scenario_file::prepare_programs(&scenario)?;
+    save_scenario(&path, &text, COMMAND)?;
+
+    let limit = args.time.map(|time| time.since(SimTime::ZERO));
+    if let Some(limit) = limit {
+        session.results = Some(args.out.clone());
+        require_end_in_time(&scenario, (watch, limit), session)?;
+    }
+
+    let run = RunArguments {
+        scenario: path.to_string_lossy().into_owned(),
+        seed: None,
+        seeds: None,
+        require_coverage: false,
+        timeline: false,
+        latency_parts: false,
+        time_of_trials: limit.map(|limit| (watch, limit.as_secs_f64())),
+        options: RunOptions {
+            set: args.set.clone(),
+            json: args.json,
+            out: args.out.clone(),
+            check_determinism: false,
+            threads: None,
+        },
+    };
+    run_loaded_scenario(&run, scenario, session)?;
+    print_path(&path, session)
+}
+
+/// No state is tried before the workload has ended, so an endless one would ignore `--for`.
+fn require_end_in_time(
+    scenario: &Scenario,
+    (watch, limit): (Stopwatch, SimDuration),
+    session: &mut CommandContext,
+) -> Result<()> {
+    session.interrupt.listen_for_signals()?;
+    let limited = session
+        .interrupt
+        .with_deadline(watch, Some(limit.as_secs_f64()));
+
+    match run_guarded(session.runner, scenario, scenario.seed, &mut (), &limited) {
+        Ok(_) => Ok(()),
+        Err(_) if session.interrupt.is_interrupted() => Err(CommandError::Interrupted),
+        Err(_) => Err(format!(
+            "the commands have not ended within {limit}, even without a crash: shorten `--run`, or \
+             raise `--for`"
+        )
+        .into()),
+    }
+}
+
+/// `folder` is that of the scenario.
+fn format_scenario(args: &CrashTestArguments, folder: &Path) -> String {
+    let mut templates = Templates::default();
+    let run = templates.convert(&args.run);
+    let check = templates.convert(&args.check);
+
+    let quote = |line: &String| {
+        format!(
+            "sh -c '{}'",
+            templates.convert(&line.replace('\'', r"'\''"))
+        )
+    };
+    let prepare = Vec::from_iter(args.prepare.iter().map(quote));
+
+    let mut text = ScenarioText::new(COMMAND);
+    text.set("edition", NEWEST_EDITION);
+    text.set_text("protocol", "servers");
+    text.set("nodes", 1);
+    text.set_time("duration", MAX_DURATION);
+
+    text.table("[servers]");
+    if let Some(program) = templates.find_first_program() {
+        let program = scenario_file::make_path_relative(folder, program);
+        text.set_text("bin", &program.to_string_lossy());
+    }
+    if !prepare.is_empty() {
+        text.set("prepare", SettingValue::Texts(prepare));
+    }
+    text.set_text("run", &run);
+    text.set_text("check", &check);
+
+    if args.only_kills {
+        text.set("only_kills", true);
+    }
+    if !args.env.is_empty() {
+        text.set("environment", SettingValue::Texts(args.env.clone()));
+    }
+    text.finish()
+}

@@ -1,0 +1,294 @@
+//! A copy of a disk with all that is unsynced, from which a trial cut makes a state to start from.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::hash::{Hash, Hasher};
+use std::io;
+
+use super::content::ZEROS;
+use super::crash::Loss;
+use super::crash_draws::{NextSequence, NumberedDraws};
+use super::disk::Disk;
+use super::edits::{Edit, Edits};
+use super::file_system::{File, FileId, FileSystem};
+use super::folder::OwnFolder;
+use super::real_files::identify;
+use super::restore::SparedFiles;
+use crate::base::{Digest, NodeId, RandomStream, RandomStreamId, Seed, SimTime, Survivors};
+use crate::guest::wire::Inode;
+
+pub(crate) struct DiskCopy {
+    host: NodeId,
+    /// Shares the durable pages with the disk.
+    files: FileSystem,
+    roots: Vec<FileId>,
+    inodes: Vec<Inode>,
+}
+
+/// What has stopped a host.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum DiskStop {
+    PowerCut(Survivors),
+    /// A kill keeps all changes with a lower number.
+    KillBefore(u64),
+}
+
+/// What a stop has left of a copy.
+pub(crate) struct DiskState<'a> {
+    copy: &'a DiskCopy,
+    files: FileSystem,
+    losses: Vec<Loss>,
+    /// `None` unless the survivors are numbered.
+    pub(crate) next_sequence: Option<NextSequence>,
+}
+
+/// A change of names, or the changes of one file.
+pub(crate) struct UnsyncedPart {
+    /// Names the files, and how they have changed.
+    pub(crate) description: String,
+    pub(crate) since: SimTime,
+}
+
+impl Disk {
+    /// Does not change the disk, so a run is the same with and without copies. No program may run.
+    pub(in crate::guest) fn copy(
+        &self,
+        host: NodeId,
+        now: SimTime,
+        folder: &OwnFolder,
+    ) -> DiskCopy {
+        let mut files = self.files.clone();
+
+        // The changes through memory are at least as old as the last turn.
+        for (id, offset, bytes) in self.mappings.list_unknown_changes() {
+            files.write(id, offset, bytes);
+        }
+        files.now = now;
+
+        for id in &self.changed_inodes {
+            let path = files.files.get(id).and_then(|_| self.locate(*id, folder));
+            if let Some(real) = path.and_then(|path| fs::symlink_metadata(path).ok()) {
+                files.get(*id).mode = identify(&real).1;
+            }
+        }
+
+        DiskCopy {
+            host,
+            files,
+            roots: self.roots.clone(),
+            inodes: folder.list_inodes().to_vec(),
+        }
+    }
+
+    /// Replaces all files by what `stop` leaves of `copy`. No program may run.
+    pub(in crate::guest) fn start_from(
+        &mut self,
+        (copy, stop): (&DiskCopy, DiskStop),
+        folder: &mut OwnFolder,
+        spared_paths: &[String],
+    ) -> io::Result<Vec<Loss>> {
+        let spared = SparedFiles::copy(&copy.files, spared_paths);
+        let mut state = copy.stop(stop);
+        if let Some(spared) = spared {
+            spared.restore(&mut state.files);
+        }
+
+        self.files = state.files;
+        self.roots.clone_from(&copy.roots);
+        self.changed_inodes.clear();
+        self.syncs.forget_failures();
+        folder.restore_inodes(&copy.inodes);
+
+        self.rebuild_real_folder(folder)?;
+        Ok(state.losses)
+    }
+
+    /// True if a power cut can lose something.
+    pub(in crate::guest) fn may_be_unsynced(&self) -> bool {
+        let files = &self.files;
+        !files.journal.is_empty() || !files.dirty_files.is_empty() || !self.mappings.is_empty()
+    }
+
+    pub(in crate::guest) fn list_unsynced_parts(&self) -> Vec<UnsyncedPart> {
+        let system = &self.files;
+        let steps = system.journal.iter().map(|step| UnsyncedPart {
+            description: step.what.description.clone(),
+            since: step.at,
+        });
+
+        // A file whose sync has failed need not be dirty.
+        let files: Vec<&File> = match self.syncs.has_failures() {
+            true => system.files.values().collect(),
+            false => Vec::from_iter(system.dirty_files.iter().map(|id| &system.files[id])),
+        };
+        steps
+            .chain(files.into_iter().filter_map(describe_changes))
+            .collect()
+    }
+
+    /// Returns the path of the file whose sync ends next.
+    pub(in crate::guest) fn name_oldest_sync(&self) -> Option<&str> {
+        Some(&self.files.files.get(&self.syncs.find_oldest_file()?)?.path)
+    }
+}
+
+fn describe_changes(file: &File) -> Option<UnsyncedPart> {
+    let mut ways = BTreeSet::new();
+    for edit in &file.unsynced.0 {
+        ways.insert(match edit.what {
+            Edit::Write { offset, .. } if offset >= file.stored.size => "appended",
+            Edit::Write { .. } => "overwritten",
+            Edit::Resize(_) => "resized",
+            Edit::Reserve(_) | Edit::WriteOut { .. } => continue,
+        });
+    }
+    if !file.failed.is_empty() {
+        ways.insert("failed");
+    }
+
+    ways.first()?;
+    Some(UnsyncedPart {
+        description: format!("`{}` {}", file.path, Vec::from_iter(ways).join(", ")),
+        since: file
+            .unsynced
+            .0
+            .front()
+            .map_or(SimTime::ZERO, |edit| edit.at),
+    })
+}
+
+impl DiskCopy {
+    pub(crate) fn read_time(&self) -> SimTime {
+        self.files.now
+    }
+
+    pub(crate) fn stop(&self, stop: DiskStop) -> DiskState<'_> {
+        let mut files = self.files.clone();
+        let mut next_sequence = None;
+
+        let losses = match stop {
+            DiskStop::PowerCut(Survivors::Numbered(number)) => {
+                let mut draws = NumberedDraws::new(number);
+                let losses = files.crash(&mut draws);
+                next_sequence = Some(draws.find_next());
+                losses
+            }
+            DiskStop::PowerCut(Survivors::Random(seed)) => {
+                let stream = RandomStreamId::Disk(self.host);
+                files.crash(&mut RandomStream::new(Seed(seed), stream))
+            }
+            DiskStop::KillBefore(change) => {
+                files.keep_changes_until(change - 1);
+                Vec::new()
+            }
+        };
+
+        DiskState {
+            copy: self,
+            files,
+            losses,
+            next_sequence,
+        }
+    }
+
+    /// Lists the numbers of the unsynced changes that programs can see, in their order.
+    pub(crate) fn list_changes(&self) -> Vec<u64> {
+        let edits = self.files.files.values().flat_map(|file| &file.unsynced.0);
+        let visible =
+            edits.filter(|edit| matches!(edit.what, Edit::Write { .. } | Edit::Resize(_)));
+
+        let mut numbers = Vec::from_iter(visible.map(|edit| edit.number));
+        numbers.extend(self.files.journal.iter().map(|step| step.number));
+        numbers.sort_unstable();
+        numbers
+    }
+
+    /// Describes the call that has made one of the changes of `list_changes`.
+    pub(crate) fn describe_change(&self, number: u64) -> Option<String> {
+        if let Some(step) = self.files.journal.iter().find(|step| step.number == number) {
+            return Some(step.what.description.clone());
+        }
+
+        self.files
+            .files
+            .values()
+            .find_map(|File { path, unsynced, .. }| {
+                let mut edits = unsynced.0.iter().filter(|edit| edit.number == number);
+                edits.find_map(|edit| match &edit.what {
+                    Edit::Write { offset, bytes } => {
+                        let end = offset + bytes.len() as u64;
+                        Some(format!(
+                            "the write of the bytes {offset} to {end} of `{path}`"
+                        ))
+                    }
+                    Edit::Resize(size) => Some(format!("the change of `{path}` to {size} bytes")),
+                    Edit::Reserve(_) | Edit::WriteOut { .. } => None,
+                })
+            })
+    }
+}
+
+impl FileSystem {
+    /// Afterwards, programs see the files as they were after the change with the number `last`.
+    fn keep_changes_until(&mut self, last: u64) {
+        self.commit(last);
+        self.journal.clear();
+
+        for file in self.files.values_mut() {
+            file.unsynced.store(&mut file.stored, last);
+            file.unsynced = Edits::default();
+
+            for (offset, bytes) in std::mem::take(&mut file.failed) {
+                file.stored.write(offset, &bytes);
+            }
+        }
+        self.mount();
+    }
+}
+
+impl DiskState<'_> {
+    /// Tells the states of one copy apart. It reads no durable file, of which a database has many.
+    pub(crate) fn hash_changes(&self) -> u64 {
+        let before = &self.copy.files;
+        let mut digest = Digest::new();
+
+        for (name, _) in before.journal.iter().flat_map(|step| &step.what.names) {
+            self.files.names.get(name).hash(&mut digest);
+        }
+        for id in &before.dirty_files {
+            let file = self.files.files.get(id).filter(|file| file.links > 0);
+            file.map(hash_file).hash(&mut digest);
+        }
+        digest.value()
+    }
+
+    /// Tells the states of all copies apart, except by their times and inodes.
+    pub(crate) fn hash_all(&self) -> u64 {
+        let mut digest = Digest::new();
+        let mut open = self.copy.roots.clone();
+
+        while let Some(folder) = open.pop() {
+            let names = (folder, Vec::new())..(folder + 1, Vec::new());
+            for ((_, name), id) in self.files.names.range(names) {
+                (name, hash_file(&self.files.files[id])).hash(&mut digest);
+                open.push(*id);
+            }
+            digest.hash_u64(0);
+        }
+        digest.value()
+    }
+}
+
+/// A page of zeros equals a hole.
+fn hash_file(file: &File) -> u64 {
+    let mut digest = Digest::new();
+    (file.mode, &file.link, file.links, file.stored.size).hash(&mut digest);
+
+    for (offset, page) in file.stored.list_pages() {
+        if *page != ZEROS[..page.len()] {
+            digest.hash_u64(offset);
+            digest.write(page);
+        }
+    }
+    digest.value()
+}

@@ -1,0 +1,335 @@
+//! Sorts the points of a run into kinds, keeps copies of the cluster at some, and cuts the history.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use super::points::ClusterCopy;
+use crate::base::{ClientId, Digest, Draw, RandomStream, RandomStreamId, Seed, SimTime};
+use crate::faults::CrashKind;
+use crate::guest::{Host, UnsyncedPart};
+use crate::history::{Event, Function, Kind};
+use crate::protocols::program::client::WorkloadProgress;
+
+/// A copy takes little memory, but keeps the old versions of pages alive.
+const MAX_COPIES: usize = 5_000;
+
+#[derive(Clone, Copy)]
+pub(in crate::protocols::servers) struct Sampling {
+    pub(in crate::protocols::servers) copies_per_kind: usize,
+    /// If false, all points of a kind have the same chance.
+    pub(in crate::protocols::servers) keeps_first: bool,
+}
+
+pub(in crate::protocols::servers) struct Recording {
+    sampling: Sampling,
+    random: RandomStream,
+    pub(super) points: Vec<Point>,
+    /// The final kind of a point depends on answers that are still on their way. So the choice of the
+    /// copies uses rough kinds, in which these are a mark of their own.
+    samples: BTreeMap<u64, Sample>,
+    copies: usize,
+    last_changes: u64,
+
+    /// Each event with the number of points that cannot have influenced it.
+    history: Vec<(usize, Event)>,
+    /// The last data that a host has sent to each client.
+    answers: BTreeMap<ClientId, Position>,
+    /// By their processes.
+    open_operations: BTreeMap<u64, OpenOperation>,
+    promises: Vec<Promise>,
+    latest: Promised,
+}
+
+pub(super) struct Point {
+    pub(super) number: u32,
+    depth: usize,
+    is_cut: bool,
+    synced: u64,
+    /// The hash of the description of each unsynced part, and the time of its first change.
+    parts: Vec<(u64, SimTime)>,
+    /// The numbers of the changes of files since the last point, unless their order is unknown.
+    pub(super) changes: Option<Range<u64>>,
+    pub(super) copy: Option<ClusterCopy>,
+}
+
+#[derive(Default)]
+struct Sample {
+    count: u64,
+    /// The indices of the points with a copy.
+    kept: Vec<usize>,
+}
+
+/// A time of the hosts, and the number of points before it.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Position {
+    points: usize,
+    at: SimTime,
+}
+
+struct OpenOperation {
+    client: ClientId,
+    is_write: bool,
+    invoked: Position,
+}
+
+/// An acknowledged write counts from the last data that its client got, even if that arrives later.
+struct Promise {
+    answered: Position,
+    invoked: SimTime,
+}
+
+/// The latest times at which an acknowledged write was answered, and invoked.
+#[derive(Clone, Copy, Default)]
+struct Promised([Option<SimTime>; 2]);
+
+/// The workload up to a cut.
+pub(in crate::protocols::servers) struct Past {
+    pub(super) history: Vec<Event>,
+    pub(super) progress: WorkloadProgress,
+}
+
+impl Sampling {
+    /// Only tells the kinds.
+    pub(in crate::protocols::servers) const NO_COPIES: Sampling = Sampling {
+        copies_per_kind: 0,
+        keeps_first: true,
+    };
+}
+
+impl Promised {
+    fn add(&mut self, promise: &Promise) {
+        self.0[0] = self.0[0].max(Some(promise.answered.at));
+        self.0[1] = self.0[1].max(Some(promise.invoked));
+    }
+
+    fn mark(self, since: SimTime) -> u8 {
+        self.0.iter().map(|at| u8::from(*at >= Some(since))).sum()
+    }
+}
+
+impl Recording {
+    pub(in crate::protocols::servers) fn new(sampling: Sampling, seed: Seed) -> Self {
+        Recording {
+            sampling,
+            random: RandomStream::new(seed, RandomStreamId::Healing),
+            points: Vec::new(),
+            samples: BTreeMap::new(),
+            copies: 0,
+            last_changes: 0,
+            history: Vec::new(),
+            answers: BTreeMap::new(),
+            open_operations: BTreeMap::new(),
+            promises: Vec::new(),
+            latest: Promised::default(),
+        }
+    }
+
+    /// A host has sent data to `client`.
+    pub(in crate::protocols::servers) fn add_answer(&mut self, client: ClientId, at: SimTime) {
+        let points = self.points.len();
+        self.answers.insert(client, Position { points, at });
+    }
+
+    pub(in crate::protocols::servers) fn add_event(
+        &mut self,
+        client: ClientId,
+        at: SimTime,
+        event: &Event,
+    ) {
+        let now = Position {
+            points: self.points.len(),
+            at,
+        };
+
+        if event.kind == Kind::Invoke {
+            let operation = OpenOperation {
+                client,
+                is_write: event.f != Function::Read && event.f != Function::parse("watch"),
+                invoked: now,
+            };
+            self.open_operations.insert(event.process, operation);
+            return self.history.push((now.points, event.clone()));
+        }
+
+        let Some(operation) = self.open_operations.remove(&event.process) else {
+            return;
+        };
+        let answered = self.find_answer(&operation).unwrap_or(operation.invoked);
+        self.history.push((answered.points, event.clone()));
+
+        if event.kind == Kind::Ok && operation.is_write {
+            let invoked = operation.invoked.at;
+            let promise = Promise { answered, invoked };
+            self.latest.add(&promise);
+            self.promises.push(promise);
+        }
+    }
+
+    fn find_answer(&self, operation: &OpenOperation) -> Option<Position> {
+        let last = self.answers.get(&operation.client).copied();
+        last.filter(|last| *last >= operation.invoked)
+    }
+
+    /// Returns true if the caller must call `keep_copy`.
+    pub(super) fn add_point(
+        &mut self,
+        (number, depth): (u32, usize),
+        host: &mut Host,
+        is_at_sync: bool,
+        is_cut: bool,
+    ) -> bool {
+        let hash_part = |part: UnsyncedPart| (hash_without_digits(&part.description), part.since);
+        let synced = host.name_oldest_sync().filter(|_| is_at_sync);
+
+        let first_change = std::mem::replace(&mut self.last_changes, host.count_changes()) + 1;
+        let changes = first_change..self.last_changes + 1;
+
+        let point = Point {
+            number,
+            depth,
+            is_cut,
+            synced: hash_without_digits(&synced.unwrap_or_default()),
+            parts: host
+                .list_unsynced_parts()
+                .into_iter()
+                .map(hash_part)
+                .collect(),
+            changes: (!host.take_use_of_mappings()).then_some(changes),
+            copy: None,
+        };
+
+        let kind = self.find_rough_kind(&point);
+        self.points.push(point);
+        self.sample_last_point(kind)
+    }
+
+    pub(super) fn keep_copy(&mut self, copy: ClusterCopy) {
+        self.points
+            .last_mut()
+            .expect("a copy follows its point")
+            .copy = Some(copy);
+    }
+
+    fn find_rough_kind(&self, point: &Point) -> u64 {
+        let writes = self.open_operations.values().filter(|one| one.is_write);
+        let answered = writes
+            .filter_map(|one| Some(self.find_answer(one)?.at))
+            .max();
+
+        let mark = |&(part, since): &(u64, SimTime)| {
+            (part, self.latest.mark(since), answered >= Some(since))
+        };
+        Digest::of((
+            point.synced,
+            BTreeSet::from_iter(point.parts.iter().map(mark)),
+        ))
+    }
+
+    /// Vitter, "Random Sampling with a Reservoir", 1985.
+    fn sample_last_point(&mut self, kind: u64) -> bool {
+        let index = self.points.len() - 1;
+        let sample = self.samples.entry(kind).or_default();
+        sample.count += 1;
+
+        if sample.kept.len() < self.sampling.copies_per_kind && self.copies < MAX_COPIES {
+            self.copies += 1;
+            sample.kept.push(index);
+            return true;
+        }
+
+        let slot = sample
+            .kept
+            .get_mut(self.random.below(sample.count) as usize);
+        let Some(slot) = slot.filter(|_| !self.sampling.keeps_first) else {
+            return false;
+        };
+        self.points[std::mem::replace(slot, index)].copy = None;
+        true
+    }
+
+    /// Returns the kind of each point. Call this function after the run.
+    pub(super) fn list_kinds(&mut self) -> Vec<CrashKind> {
+        self.promises.sort_by_key(|promise| promise.answered);
+        let mut promises = self.promises.iter().peekable();
+        let mut promised = Promised::default();
+
+        let mut kinds = Vec::new();
+        for (index, point) in self.points.iter().enumerate() {
+            while let Some(promise) = promises.next_if(|one| one.answered.points <= index) {
+                promised.add(promise);
+            }
+
+            let mark = |&(part, since): &(u64, SimTime)| (part, promised.mark(since));
+            kinds.push(CrashKind {
+                depth: point.depth,
+                synced: point.synced,
+                parts: point.parts.iter().map(mark).collect(),
+            });
+        }
+        kinds
+    }
+
+    pub(in crate::protocols::servers) fn list_kinds_of_cuts(&mut self) -> Vec<CrashKind> {
+        let kinds = self.list_kinds().into_iter().zip(&self.points);
+        kinds
+            .filter(|(_, point)| point.is_cut)
+            .map(|(kind, _)| kind)
+            .collect()
+    }
+
+    /// Returns the history if the power had failed at the point with this index.
+    pub(super) fn cut_history(&self, index: usize) -> Vec<Event> {
+        let mut history = Vec::new();
+        let mut open = BTreeMap::new();
+
+        for (_, event) in self.history.iter().filter(|(points, _)| *points <= index) {
+            match event.kind {
+                Kind::Invoke => open.insert(event.process, event),
+                _ => open.remove(&event.process),
+            };
+            history.push(event.clone());
+        }
+
+        history.extend(open.into_values().map(|invocation| Event {
+            kind: Kind::Info,
+            ..invocation.clone()
+        }));
+        history
+    }
+}
+
+/// Files are numbered, often in hexadecimal digits.
+fn hash_without_digits(text: &str) -> u64 {
+    let mut rest = text;
+    let mut plain = String::new();
+
+    while let Some(first) = rest.chars().next() {
+        let size = rest
+            .find(|c: char| !c.is_ascii_hexdigit())
+            .unwrap_or(rest.len());
+        let (word, after) = rest.split_at(size.max(first.len_utf8()));
+
+        plain += if word.contains(|c: char| c.is_ascii_digit()) {
+            "#"
+        } else {
+            word
+        };
+        rest = after;
+    }
+    Digest::of(plain)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_of_files_make_no_kind() {
+        let same = |one, other| hash_without_digits(one) == hash_without_digits(other);
+
+        assert!(same("wal/000a-1f.wal", "wal/0000-00e2.wal"));
+        assert!(same("täglich.7", "täglich.123"));
+        assert!(!same("db/1.log", "db/1.ldb"));
+        assert!(!same("face", "beef"));
+    }
+}

@@ -1,0 +1,112 @@
+//! Chooses what the disks keep in each power cut at one point, and never the same twice.
+
+use std::collections::BTreeSet;
+
+use super::points::ClusterCopy;
+use crate::base::{Digest, NodeId, Survivors};
+use crate::guest::{DiskStop, NextSequence};
+
+/// Many sequences of draws leave the same state. After so many in a row, the search gives up.
+const MAX_REPEATED_SEQUENCES: u32 = 20_000;
+const MAX_REPEATED_DRAWS: u32 = 32;
+
+/// Takes turns between the next sequence in order, which reaches all states, and a random one, which
+/// soon reaches very different ones.
+pub(super) struct StateWalk {
+    /// Comes first, if it is set.
+    preferred: Option<Survivors>,
+    next_sequence: NextSequence,
+    last_seed: u64,
+    is_random_next: bool,
+    /// True if only the host of the point loses its power.
+    is_alone: bool,
+    seen: BTreeSet<u64>,
+}
+
+impl StateWalk {
+    pub(super) fn new(preferred: Option<Survivors>, is_random_next: bool, is_alone: bool) -> Self {
+        StateWalk {
+            preferred,
+            next_sequence: NextSequence::Numbered(0),
+            last_seed: 0,
+            is_random_next,
+            is_alone,
+            seen: BTreeSet::new(),
+        }
+    }
+
+    /// True if the host of the point has no further state.
+    pub(super) fn is_complete(&self) -> bool {
+        self.next_sequence == NextSequence::None
+    }
+
+    pub(super) fn choose_next(&mut self, copy: &ClusterCopy) -> Option<Survivors> {
+        if let Some(survivors) = self.preferred.take() {
+            self.visit(copy, survivors);
+            return Some(survivors);
+        }
+
+        let is_random = self.is_random_next;
+        self.is_random_next = !is_random;
+
+        match is_random {
+            true => self.draw(copy).or_else(|| self.count_on(copy)),
+            false => self.count_on(copy).or_else(|| self.draw(copy)),
+        }
+    }
+
+    fn count_on(&mut self, copy: &ClusterCopy) -> Option<Survivors> {
+        for _ in 0..MAX_REPEATED_SEQUENCES {
+            let NextSequence::Numbered(number) = self.next_sequence else {
+                return None;
+            };
+
+            let survivors = Survivors::Numbered(number);
+            let (is_new, next) = self.visit(copy, survivors);
+            self.next_sequence = next.unwrap_or(NextSequence::None);
+
+            if is_new {
+                return Some(survivors);
+            }
+        }
+
+        self.next_sequence = NextSequence::TooLong;
+        None
+    }
+
+    fn draw(&mut self, copy: &ClusterCopy) -> Option<Survivors> {
+        if self.is_complete() && copy.hosts.len() == 1 {
+            return None;
+        }
+
+        (0..MAX_REPEATED_DRAWS).find_map(|_| {
+            // Otherwise all points would make the same few choices.
+            self.last_seed += 1;
+            let survivors = Survivors::Random(Digest::of((copy.at, self.last_seed)) % 1_000_000);
+            self.visit(copy, survivors).0.then_some(survivors)
+        })
+    }
+
+    /// Returns true for a new state, and the sequence that follows for the host of the point.
+    fn visit(&mut self, copy: &ClusterCopy, survivors: Survivors) -> (bool, Option<NextSequence>) {
+        let mut digest = Digest::new();
+        let mut next = None;
+
+        for (node, host) in (0..).map(NodeId).zip(&copy.hosts) {
+            let Some(host) = host
+                .as_ref()
+                .filter(|_| node == copy.node || !self.is_alone)
+            else {
+                continue;
+            };
+
+            let state = host.disk.stop(DiskStop::PowerCut(survivors));
+            digest.hash_u64(state.hash_changes());
+            if node == copy.node {
+                next = state.next_sequence;
+            }
+        }
+
+        (self.seen.insert(digest.value()), next)
+    }
+}

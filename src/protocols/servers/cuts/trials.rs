@@ -1,0 +1,358 @@
+//! Decides which cuts of a run are tried, and in which order.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
+
+use super::points::ClusterCopy;
+use super::recording::{Past, Recording, Sampling};
+use super::states::StateWalk;
+use crate::base::{Draw, RandomStream, RandomStreamId, Seed, Survivors, TrialCut};
+use crate::faults::{CrashKind, TrialAccount, TrialOrder};
+use crate::guest::{DiskStop, ServerConfig, Transcript};
+
+/// The default of `trial_cuts` in a crash test.
+const TRIALS_OF_CRASH_TEST: u64 = 2_000;
+/// One of so many trials interrupts the recovery from an earlier one.
+const TRIALS_PER_SECOND_CUT: u64 = 4;
+/// A failure after a kill is the more severe one. Further kills take turns with the power cuts.
+const FIRST_KILLS: u64 = 200;
+
+pub(in crate::protocols::servers) struct Trials {
+    order: TrialOrder,
+    max_trials: u64,
+    is_crash_test: bool,
+    has_power_cuts: bool,
+    /// True if only the host of a point loses its power.
+    is_alone: bool,
+    random: RandomStream,
+
+    groups: BTreeMap<CrashKind, Group>,
+    kills: VecDeque<(Rc<ClusterCopy>, u64)>,
+    /// In a crash test, each tried state with its number of printed lines.
+    seen: BTreeSet<(u64, usize)>,
+    /// True if some state can never be tried.
+    has_gap: bool,
+    account: TrialAccount,
+}
+
+/// The points of one kind.
+struct Group {
+    points: u64,
+    trials: u64,
+    /// Orders the groups that are equal otherwise.
+    lot: u64,
+    candidates: VecDeque<Candidate>,
+}
+
+struct Candidate {
+    point: u32,
+    copy: Rc<ClusterCopy>,
+    source: Source,
+    states: StateWalk,
+}
+
+#[derive(Clone)]
+enum Source {
+    /// With the index of the point.
+    Run(usize),
+    /// The recovery from this cut, in which the history has not grown.
+    Trial(TrialCut, Rc<Past>),
+}
+
+/// One recovery to simulate.
+pub(in crate::protocols::servers) struct Trial {
+    pub(in crate::protocols::servers) cuts: Vec<TrialCut>,
+    pub(in crate::protocols::servers) copy: Rc<ClusterCopy>,
+    pub(in crate::protocols::servers) stop: DiskStop,
+    pub(in crate::protocols::servers) past: Rc<Past>,
+    /// In a crash test, the number of lines on the stdin of the check.
+    pub(in crate::protocols::servers) lines: usize,
+    /// If set, the points of the recovery are wanted.
+    pub(in crate::protocols::servers) sampling: Option<Sampling>,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub(in crate::protocols::servers) enum TrialResult {
+    Passed,
+    /// With the kind of the failure.
+    Failed(String),
+    NotJudged,
+}
+
+impl Trials {
+    /// Returns `None` if the run has no trials.
+    pub(in crate::protocols::servers) fn plan(
+        mut order: TrialOrder,
+        config: &ServerConfig,
+        is_alone: bool,
+        seed: Seed,
+    ) -> Option<Self> {
+        let is_crash_test = config.run.is_some();
+        let default = is_crash_test.then_some(TRIALS_OF_CRASH_TEST);
+        let max_trials = order.max_trials.or(config.trial_cuts).or(default);
+
+        // Its trials are exact, so the first failure will be confirmed.
+        if is_crash_test {
+            order.max_suspects = 1;
+        }
+
+        Some(Trials {
+            max_trials: max_trials.filter(|count| *count > 0)?,
+            order,
+            is_crash_test,
+            has_power_cuts: !(is_crash_test && config.only_kills),
+            is_alone,
+            random: RandomStream::new(seed, RandomStreamId::Weather),
+            groups: BTreeMap::new(),
+            kills: VecDeque::new(),
+            seen: BTreeSet::new(),
+            has_gap: false,
+            account: TrialAccount::default(),
+        })
+    }
+
+    pub(in crate::protocols::servers) fn sample_run(&self) -> Sampling {
+        Sampling {
+            copies_per_kind: match self.is_crash_test {
+                true => usize::MAX,
+                false => (self.max_trials / 4).max(3) as usize,
+            },
+            // An earlier cut has fewer faults before it.
+            keeps_first: self.find_focus(0).is_some(),
+        }
+    }
+
+    pub(in crate::protocols::servers) fn follows_violation(&self) -> bool {
+        self.order.focus.is_some()
+    }
+
+    /// `simulate` returns the result of a trial, its events and its recording, or `None` at an interrupt.
+    pub(in crate::protocols::servers) fn run(
+        mut self,
+        mut recording: Recording,
+        transcript: &Transcript,
+        mut simulate: impl FnMut(&Trial) -> Option<(TrialResult, u64, Option<Recording>)>,
+    ) -> TrialAccount {
+        self.account.points = recording.points.len() as u64;
+        self.add_points(&mut recording, Source::Run);
+
+        let mut has_tried_all = false;
+        while self.account.suspects.len() < self.order.max_suspects {
+            let Some((trial, kind)) = self.choose_trial(&recording, transcript) else {
+                has_tried_all = !self.has_gap && self.account.unjudged == 0;
+                break;
+            };
+            if self.account.trials == self.max_trials {
+                break;
+            }
+            let Some((result, events, recovery)) = simulate(&trial) else {
+                break;
+            };
+
+            self.count_trial(&trial, kind, &result, events);
+            if let Some(mut recovery) = recovery.filter(|_| result == TrialResult::Passed) {
+                let source = Source::Trial(trial.cuts[0], trial.past);
+                self.add_points(&mut recovery, |_| source.clone());
+            }
+
+            if (self.order.listener.as_ref()).is_some_and(|goes_on| !goes_on(&self.account)) {
+                break;
+            }
+        }
+
+        self.account.has_tried_all = self.is_crash_test.then_some(has_tried_all);
+        self.account
+    }
+
+    fn add_points(&mut self, recording: &mut Recording, find_source: impl Fn(usize) -> Source) {
+        let kinds = recording.list_kinds();
+
+        for (index, (kind, point)) in kinds.into_iter().zip(&mut recording.points).enumerate() {
+            self.account.passed_kinds.insert(kind.hash());
+            let preferred = self.find_focus(kind.depth).map(|(_, survivors)| *survivors);
+
+            let group = self.groups.entry(kind).or_insert_with(|| Group {
+                points: 0,
+                trials: 0,
+                lot: self.random.next_u64(),
+                candidates: VecDeque::new(),
+            });
+            group.points += 1;
+
+            let Some(copy) = point.copy.take().map(Rc::new) else {
+                self.has_gap = true;
+                continue;
+            };
+
+            if self.has_power_cuts {
+                let is_random_next = !self.is_crash_test && self.random.below(2) == 0;
+                group.candidates.push_back(Candidate {
+                    point: point.number,
+                    copy: Rc::clone(&copy),
+                    source: find_source(index),
+                    states: StateWalk::new(preferred, is_random_next, self.is_alone),
+                });
+            }
+
+            if self.is_crash_test {
+                self.has_gap |= point.changes.is_none();
+
+                let mut changes = copy.read_disk().list_changes();
+                changes.retain(|one| point.changes.as_ref().is_some_and(|new| new.contains(one)));
+                self.kills
+                    .extend(changes.into_iter().map(|one| (Rc::clone(&copy), one)));
+            }
+        }
+    }
+
+    fn find_focus(&self, depth: usize) -> Option<&(CrashKind, Survivors)> {
+        self.order.focus.as_ref()?.cuts.get(depth)
+    }
+
+    /// A kill has no kind.
+    fn choose_trial(
+        &mut self,
+        recording: &Recording,
+        transcript: &Transcript,
+    ) -> Option<(Trial, Option<u64>)> {
+        loop {
+            let TrialAccount { trials, kills, .. } = self.account;
+            let is_kill_due = kills < FIRST_KILLS || trials.is_multiple_of(2);
+
+            let cut = match is_kill_due && !self.kills.is_empty() {
+                true => None,
+                false => self.choose_power_cut(recording),
+            };
+            let (trial, kind) = match cut {
+                Some((trial, kind)) => (trial, Some(kind)),
+                None => (self.choose_kill(transcript)?, None),
+            };
+
+            if !self.is_crash_test {
+                return Some((trial, kind));
+            }
+
+            // The next point can often leave the same state.
+            let state = trial.copy.read_disk().stop(trial.stop).hash_all();
+            if self.seen.insert((state, trial.lines)) {
+                return Some((trial, kind));
+            }
+            self.account.tried_kinds.extend(kind);
+        }
+    }
+
+    fn choose_kill(&mut self, transcript: &Transcript) -> Option<Trial> {
+        let (copy, change) = self.kills.pop_front()?;
+        let past = Past {
+            history: Vec::new(),
+            progress: copy.progress.clone(),
+        };
+
+        Some(Trial {
+            cuts: vec![TrialCut::Kill {
+                change: change.try_into().ok()?,
+            }],
+            stop: DiskStop::KillBefore(change),
+            past: Rc::new(past),
+            lines: transcript.count_lines_before(change),
+            sampling: None,
+            copy,
+        })
+    }
+
+    fn choose_power_cut(&mut self, recording: &Recording) -> Option<(Trial, u64)> {
+        loop {
+            let kind = self.choose_kind()?;
+            let group = self.groups.get_mut(&kind).expect("the kind has a group");
+            let mut candidate = group
+                .candidates
+                .pop_front()
+                .expect("the group has a candidate");
+
+            let Some(survivors) = candidate.states.choose_next(&candidate.copy) else {
+                self.has_gap |= !candidate.states.is_complete();
+                continue;
+            };
+
+            let (point, copy) = (candidate.point, Rc::clone(&candidate.copy));
+            let source = candidate.source.clone();
+            group.trials += 1;
+            group.candidates.push_back(candidate);
+
+            let cut = TrialCut::Power { point, survivors };
+            let (cuts, past) = match source {
+                Source::Trial(first, past) => (vec![first, cut], past),
+                Source::Run(index) => {
+                    let history = recording.cut_history(index);
+                    let progress = copy.progress.clone();
+                    (vec![cut], Rc::new(Past { history, progress }))
+                }
+            };
+
+            let trial = Trial {
+                sampling: self.sample_recovery(cuts.len()),
+                cuts,
+                stop: DiskStop::PowerCut(survivors),
+                past,
+                lines: copy.lines,
+                copy,
+            };
+            return Some((trial, kind.hash()));
+        }
+    }
+
+    /// A check may change the files as it likes, so no second one runs on them.
+    fn sample_recovery(&self, cuts: usize) -> Option<Sampling> {
+        let max_cuts = match &self.order.focus {
+            _ if self.is_crash_test => 1,
+            Some(focus) => focus.cuts.len(),
+            None => TrialCut::MAX_IN_SEED,
+        };
+
+        (cuts < max_cuts).then_some(Sampling {
+            copies_per_kind: 1,
+            keeps_first: false,
+        })
+    }
+
+    /// The kinds take turns, and the rarest ones begin.
+    fn choose_kind(&self) -> Option<CrashKind> {
+        let trials = self.account.trials;
+        let depth = match self.find_focus(1) {
+            Some(_) => usize::from(!trials.is_multiple_of(TRIALS_PER_SECOND_CUT)),
+            None => usize::from((trials + 1).is_multiple_of(TRIALS_PER_SECOND_CUT)),
+        };
+
+        let rank = |(kind, group): &(&CrashKind, &Group)| {
+            let focus = self.find_focus(kind.depth);
+            let distance = focus.map_or(0, |(wanted, _)| kind.measure_distance(wanted));
+            let rarity = (group.points.ilog2(), !kind.has_mark(), group.lot);
+
+            (kind.depth != depth, group.trials + distance, rarity)
+        };
+
+        let open = self
+            .groups
+            .iter()
+            .filter(|(_, group)| !group.candidates.is_empty());
+        open.min_by_key(rank).map(|(kind, _)| kind.clone())
+    }
+
+    fn count_trial(&mut self, trial: &Trial, kind: Option<u64>, result: &TrialResult, events: u64) {
+        let (account, focus) = (&mut self.account, self.order.focus.as_ref());
+        account.trials += 1;
+        account.kills += u64::from(kind.is_none());
+        account.events += events;
+
+        match result {
+            TrialResult::NotJudged => account.unjudged += 1,
+            TrialResult::Failed(kind) if focus.is_none_or(|focus| focus.failure_kind == *kind) => {
+                account.suspects.push(trial.cuts.clone());
+            }
+            TrialResult::Failed(_) | TrialResult::Passed => {}
+        }
+        if *result != TrialResult::NotJudged {
+            account.tried_kinds.extend(kind);
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! Makes the run with the trial cuts of its seed, or tries further ones after it.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::life_cycle::{HiddenPhase, Phases};
+use super::prepared_disks::Prepared;
+use crate::base::{Fork, Seed, SimDuration, SimTime, TrialCut};
+use crate::check::Verdict;
+use crate::faults::TrialOrder;
+use crate::guest::{DiskImage, Transcript};
+use crate::protocols::servers::cuts::{
+    Cuts, DOWNTIME, Recording, Sampling, Trial, TrialResult, Trials, seed_recovery,
+};
+use crate::protocols::servers::deployment::{Deployment, Phase};
+use crate::run::{LIMITS, Outcome, Watcher};
+use crate::scenario::Scenario;
+use crate::workload::{MaelstromConfig, MaelstromWorkload};
+
+/// `phases` is ready for the run.
+pub(super) fn run_with_cuts(
+    phases: Phases,
+    order: Option<TrialOrder>,
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut dyn Watcher,
+) -> Outcome {
+    let cuts = Fork::list_cuts(scenario.forks_of_seed(seed));
+    if !cuts.is_empty() {
+        return run_until_cuts(phases, cuts, scenario, seed, watcher);
+    }
+
+    let deployment = Rc::clone(&phases.deployment);
+    let config = scenario.servers().expect("the nodes are servers");
+    let is_alone = !deployment.conditions.cuts_all_hosts();
+
+    let trials = order.and_then(|order| Trials::plan(order, &config, is_alone, seed));
+    let recording = (trials.as_ref()).map(|trials| Recording::new(trials.sample_run(), seed));
+    deployment.cuts.borrow_mut().recording = recording;
+
+    let mut outcome = phases.show(scenario, seed, watcher);
+    refuse_test_without_clients(scenario, &mut outcome);
+
+    let recording = deployment.cuts.take().recording;
+    let Some((trials, recording)) = trials.zip(recording) else {
+        return outcome;
+    };
+    if is_cut_short(&outcome) || (outcome.violation().is_some() && !trials.follows_violation()) {
+        return outcome;
+    }
+
+    let transcript = deployment.transcript.take();
+    let mut recovery = Recovery {
+        scenario: scenario.with_only_checks(measure_recovery(scenario, &deployment)),
+        times_of_settings: Vec::from_iter(scenario.node_settings.iter().map(|own| own.since)),
+        start_of_run: deployment.start_of_run.get(),
+        images: Arc::clone(&deployment.images),
+        transcript: &transcript,
+        is_crash_test: config.run.is_some(),
+        seed,
+    };
+    recovery.scenario.forgive_trial_cut();
+
+    // The processes of the run end here.
+    drop(deployment);
+
+    let simulate = |trial: &Trial| recovery.simulate(trial, watcher);
+    trials.run(recording, &transcript, simulate).deliver();
+    outcome
+}
+
+fn run_until_cuts(
+    phases: Phases,
+    cuts: Vec<TrialCut>,
+    scenario: &Scenario,
+    seed: Seed,
+    watcher: &mut dyn Watcher,
+) -> Outcome {
+    let deployment = Rc::clone(&phases.deployment);
+
+    let recoveries = (DOWNTIME + measure_recovery(scenario, &deployment)) * cuts.len() as u64;
+    let mut longer = Scenario {
+        duration: scenario.duration + recoveries,
+        ..scenario.clone()
+    };
+    longer.forgive_trial_cut();
+
+    let recording = Recording::new(Sampling::NO_COPIES, seed);
+    deployment
+        .cuts
+        .replace(Cuts::new(seed, cuts, Some(recording)));
+
+    let mut outcome = phases.show(&longer, seed, watcher);
+    let mut recording = deployment
+        .cuts
+        .take()
+        .recording
+        .expect("the run was recorded");
+    outcome.private_mut().kinds_of_cuts = recording.list_kinds_of_cuts();
+    outcome
+}
+
+/// Returns the longest time from the start of the hosts to the end of the last read.
+fn measure_recovery(scenario: &Scenario, deployment: &Deployment) -> SimDuration {
+    let [recovery, timeout] = deployment.conditions.times_of_recovery;
+    let attempts = scenario.clients.timeout * (MaelstromConfig::FINAL_READ_ATTEMPTS + 1);
+    recovery + timeout + attempts.max(MaelstromConfig::FINAL_POLLS)
+}
+
+fn is_cut_short(outcome: &Outcome) -> bool {
+    let is_refused = (outcome.program.as_ref()).is_none_or(|report| report.refusal.is_some());
+    is_refused || outcome.checks.iter().any(|check| check.name == LIMITS)
+}
+
+/// No seed of such a scenario could be valid.
+fn refuse_test_without_clients(scenario: &Scenario, outcome: &mut Outcome) {
+    let workload = MaelstromConfig::read(&scenario.protocol_settings).workload;
+    let has_nothing = scenario.clients.clients == 0
+        && workload == MaelstromWorkload::Test
+        && outcome.verdict == Verdict::Unknown
+        && outcome
+            .private()
+            .own_workload
+            .is_some_and(|(_, count)| count == 0)
+        && outcome.ended == SimTime::ZERO + scenario.duration
+        && !is_cut_short(outcome);
+
+    if let Some(report) = outcome.program.as_mut().filter(|_| has_nothing) {
+        let text = "no test runs, because `clients.count` is 0: raise it, or test a program without \
+                    servers with `atropos crash-test`";
+        report.refusal = Some(text.to_owned());
+    }
+}
+
+/// What all trials of a run share.
+struct Recovery<'a> {
+    scenario: Scenario,
+    /// The key `since` of each table of `[[node_settings]]`.
+    times_of_settings: Vec<SimTime>,
+    /// In the time of the hosts.
+    start_of_run: SimDuration,
+    images: Arc<[DiskImage]>,
+    transcript: &'a Transcript,
+    is_crash_test: bool,
+    seed: Seed,
+}
+
+impl Recovery<'_> {
+    fn simulate(
+        &mut self,
+        trial: &Trial,
+        watcher: &mut dyn Watcher,
+    ) -> Option<(TrialResult, u64, Option<Recording>)> {
+        let restart = trial.copy.at + DOWNTIME;
+        for (own, since) in self
+            .scenario
+            .node_settings
+            .iter_mut()
+            .zip(&self.times_of_settings)
+        {
+            own.since = SimTime::ZERO + (*since + self.start_of_run).max(restart).since(restart);
+        }
+
+        let prepared = Prepared {
+            images: Arc::clone(&self.images),
+            ..Prepared::default()
+        };
+        let phases = Phases::new(&self.scenario, Phase::Run, prepared);
+        let deployment = Rc::clone(&phases.deployment);
+
+        let seed = seed_recovery(self.seed, &trial.cuts);
+        let recording = trial
+            .sampling
+            .map(|sampling| Recording::new(sampling, seed));
+        deployment.continue_after(
+            &trial.cuts,
+            (&trial.copy, trial.stop),
+            &trial.past,
+            recording,
+        );
+        deployment
+            .transcript
+            .replace(self.transcript.copy_first_lines(trial.lines));
+
+        let outcome = phases.show(&self.scenario, seed, &mut HiddenPhase(watcher));
+        if !watcher.on_hidden_event() {
+            return None;
+        }
+
+        let recording = deployment.cuts.take().recording;
+        Some((self.judge(&outcome), outcome.counters.events, recording))
+    }
+
+    fn judge(&self, outcome: &Outcome) -> TrialResult {
+        let report = outcome.program.as_ref();
+        let is_refused = report.is_some_and(|report| report.refusal.is_some());
+        let has_read = report.is_some_and(|report| !report.clients.finally_read.is_empty());
+
+        // Only the second run can tell the user why a check cannot run.
+        if outcome.violation().is_some() || (is_refused && self.is_crash_test) {
+            TrialResult::Failed(outcome.name_failure().unwrap_or_default())
+        } else if is_cut_short(outcome) || !has_read {
+            TrialResult::NotJudged
+        } else {
+            TrialResult::Passed
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! `atropos crash-test`, with lines of the shell that save a file in several ways.
+#![cfg(native_runner)]
+
+use std::collections::BTreeSet;
+
+use super::parse_results;
+use crate::folder::{Ended, Folder};
+
+const PREPARE: &str = "echo old >file";
+/// The file has the new text once the workload has said so, and never a third one.
+const CHECK: &str = "if grep -q saved; then grep -qx new file; else grep -qx 'old\\|new' file; fi";
+
+fn test(folder: &Folder, run: &str, check: &str, flags: &str) -> Ended {
+    let mut command = folder.command(&format!("crash-test {flags}"));
+    command.args(["--prepare", PREPARE, "--run", run, "--check", check]);
+    Ended::new(command.output().unwrap())
+}
+
+fn save(run: &str, flags: &str) -> Ended {
+    test(
+        &Folder::new("crash-test"),
+        &format!("{run}; echo saved"),
+        CHECK,
+        flags,
+    )
+}
+
+#[test]
+fn tutorial_works_as_written() {
+    let page = crate::support::read_file("docs/tutorials/crash-test.md");
+    let folder = Folder::new("crash-test");
+    let mut commands = 0;
+
+    for block in page.split("```").skip(1).step_by(2) {
+        let (language, text) = block.split_once('\n').unwrap();
+        if language == "sh" {
+            folder.write(
+                if text.starts_with("for") {
+                    "save.sh"
+                } else {
+                    "check.sh"
+                },
+                text,
+            );
+            continue;
+        }
+
+        let (command, shown) = text.split_once('\n').unwrap();
+        let flags = command.strip_prefix("$ atropos crash-test").unwrap();
+        let mut command = folder.command_after(&format!("set -- \"$@\" {flags}"), "crash-test");
+
+        let output = Ended::new(command.output().unwrap()).out;
+        for line in shown.lines().filter(|line| *line != "…") {
+            assert!(output.contains(line), "{line}: {output}");
+        }
+        commands += 1;
+    }
+    assert_eq!(commands, 3);
+}
+
+#[test]
+fn careful_replacement_passes_in_all_states() {
+    let text = save("echo new >next; sync next; mv next file; sync .", "")
+        .with(0)
+        .out;
+    assert!(text.contains("all were tried."), "{text}");
+}
+
+#[test]
+fn missing_sync_of_the_folder_is_named() {
+    let run = "echo new >next; sync next; mv next file";
+    let text = save(run, "").with(1).unwrapped();
+
+    let loss = "the crash has lost the rename of `data/next` to `data/file`";
+    assert!(text.contains(loss), "{text}");
+    assert!(text.contains("lacked an `fsync` of the folder"), "{text}");
+
+    save(run, "--only-kills").with(0);
+}
+
+#[test]
+fn kill_between_two_calls_is_found_and_replays() {
+    let folder = Folder::new("crash-test");
+    let ended = test(
+        &folder,
+        "echo new >file; sync file; echo saved",
+        CHECK,
+        "--json",
+    )
+    .with(1);
+    let results = parse_results(&ended);
+
+    let seed = results["seed"].as_str().unwrap();
+    let trace = folder.atropos(&format!("replay results/crash-test.toml --seed {seed}"));
+    let trace = trace.with(1).unwrapped();
+
+    let kill = "`run` is killed just before the write of the bytes 0 to 4 of `data/file`";
+    assert!(trace.contains(kill), "{trace}");
+    assert!(trace.contains("`check` starts with 0 lines"), "{trace}");
+    assert!(
+        trace.contains(results["digest"].as_str().unwrap()),
+        "{trace}"
+    );
+}
+
+/// The check rejects one state at a time, so the test learns which ones are tried.
+#[test]
+#[ignore = "slow tier"]
+fn stdin_has_the_lines_until_each_kill() {
+    let run = "echo 1; mkdir a; echo 2; echo 3; mkdir b; mkdir c; echo 4";
+    let mut tried = BTreeSet::new();
+
+    for lines in 0..=3 {
+        for folders in 0..=3 {
+            let check = format!("[ $(wc -l).$(ls | grep -cv file) != {lines}.{folders} ]");
+            if test(&Folder::new("crash-test"), run, &check, "--only-kills").code == Some(1) {
+                tried.insert((lines, folders));
+            }
+        }
+    }
+    assert_eq!(tried, [(1, 0), (3, 1), (3, 2)].into());
+}
+
+#[test]
+fn verdict_says_that_states_are_left() {
+    let run = "echo new >next; sync next; mv next file; sync .";
+    let ended = save(run, "--set servers.trial_cuts=2 --json").with(0);
+
+    assert!(
+        ended.err.contains("in 2 states, but not all were tried"),
+        "{}",
+        ended.err
+    );
+    assert_eq!(
+        parse_results(&ended)["protocol_counters"]["all_states_tried"],
+        0
+    );
+}
+
+#[test]
+fn failure_without_a_crash_is_a_usage_error() {
+    for (run, check, message) in [
+        (
+            "exit 7",
+            "true",
+            "`run`, which exited with the code 7 without any crash",
+        ),
+        (
+            "true",
+            "false",
+            "`check`, which exited with the code 1 without any crash",
+        ),
+        (
+            "touch a",
+            "test -e a",
+            "before `run` had changed or printed anything",
+        ),
+    ] {
+        let err = test(&Folder::new("crash-test"), run, check, "").with(2).err;
+        assert!(crate::folder::unwrap_lines(&err).contains(message), "{err}");
+    }
+}
+
+#[test]
+fn commands_can_name_the_scripts_of_the_current_folder() {
+    let folder = Folder::new("crash-test");
+    std::fs::create_dir(folder.0.join("tools")).unwrap();
+    folder.write("tools/write.sh", "echo new >>file");
+    folder.write("verify.sh", "grep -q old file");
+
+    let run = "x=ab; [ ${#x} = 2 ] && sh ./tools/write.sh";
+    test(&folder, run, "sh verify.sh", "").with(0);
+    assert!(
+        folder
+            .read("results/crash-test.toml")
+            .contains("bin = \"../tools/write.sh\"")
+    );
+}
+
+#[test]
+fn workload_of_tests_needs_a_client() {
+    let folder = Folder::new("crash-test");
+    folder.write("nothing.sh", "");
+    folder.write(
+        "test.toml",
+        "protocol = 'servers'\nnodes = 1\nclients.count = 0\n\
+         servers = { client = 'nothing.sh', workload = 'test', processes = ['sleep 100'] }",
+    );
+
+    let err = folder.atropos("run test.toml").with(2).err;
+    assert!(err.contains("`clients.count` is 0"), "{err}");
+}

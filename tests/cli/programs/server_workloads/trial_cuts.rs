@@ -1,0 +1,187 @@
+//! Trial cuts find the switches of `native/gallery.rs` that need a power cut at the right time.
+
+use serde_json::Value;
+
+use super::gallery::{ROWS, write_scenario};
+use crate::folder::Folder;
+use crate::programs::parse_results;
+use crate::programs::servers::create_ready_store;
+
+const SHORT: &str = "duration = '300ms'\nclients = { count = 2, think = '20ms' }";
+
+fn create_gallery(workload: &str, switch: &str, cuts: u32) -> Folder {
+    write_scenario(workload, switch, SHORT, &format!("trial_cuts = {cuts}"))
+}
+
+fn run(folder: &Folder, code: i32) -> Value {
+    parse_results(&folder.atropos("run test.toml --json").with(code))
+}
+
+fn count_cuts(results: &Value) -> usize {
+    results["seed"].as_str().unwrap().matches("+cut").count()
+}
+
+fn check_workload(workload: &str) {
+    let counters = &run(&create_gallery(workload, "", 4), 0)["protocol_counters"];
+    let counts = [
+        "trial_cuts",
+        "trial_cuts_unjudged",
+        "trial_cuts_unconfirmed",
+    ];
+    assert_eq!(counts.map(|name| &counters[name]), [4, 0, 0], "{workload}");
+
+    // The test program reads only its own writes.
+    if workload != "test" {
+        let results = run(&create_gallery(workload, "syncs-late", 24), 1);
+        assert!(count_cuts(&results) > 0, "{workload}");
+    }
+}
+
+#[test]
+fn answer_before_its_sync_is_found_in_registers() {
+    check_workload("lin-kv");
+    run(&create_gallery("lin-kv", "syncs-late", 0), 0);
+}
+
+#[test]
+#[ignore = "slow tier"]
+fn each_workload_is_judged_after_a_cut() {
+    // A server of `echo` writes nothing, so its run has no point.
+    for (workload, _) in ROWS.iter().filter(|(workload, _)| *workload != "echo") {
+        check_workload(workload);
+    }
+}
+
+#[test]
+fn server_that_does_not_start_again_fails() {
+    for (switch, kind) in [
+        ("exits-in-recovery", "program/exit"),
+        ("hangs-in-recovery", "requests/no-recovery"),
+    ] {
+        let folder = write_scenario(
+            "lin-kv",
+            switch,
+            SHORT,
+            "trial_cuts = 4\nready_timeout = '1s'",
+        );
+        assert_eq!(run(&folder, 1)["program"]["failure_kind"], kind);
+    }
+}
+
+#[test]
+fn second_cut_interrupts_the_recovery() {
+    let results = run(&create_gallery("g-set", "rewrites-in-recovery", 24), 1);
+
+    assert_eq!(results["program"]["failure_kind"], "workload/lost");
+    assert_eq!(count_cuts(&results), 2);
+}
+
+#[test]
+fn failing_cut_replays_and_is_explained() {
+    let folder = create_gallery("g-set", "syncs-late", 8);
+    let results = run(&folder, 1);
+    let seed = results["seed"].as_str().unwrap();
+
+    let trace = folder
+        .atropos(&format!("replay test.toml --seed {seed}"))
+        .with(1)
+        .unwrapped();
+    for text in [
+        results["digest"].as_str().unwrap(),
+        "the power fails just before the sync of `data/log` ends",
+        "lacked an `fsync` of the file",
+    ] {
+        assert!(trace.contains(text), "{text}: {trace}");
+    }
+
+    let files = format!("results/test/{seed}");
+    assert!(
+        folder
+            .read(&format!("{files}/timeline.html"))
+            .contains("lacked an")
+    );
+}
+
+#[test]
+#[ignore = "slow tier"]
+fn trials_depend_on_no_thread_and_no_shard() {
+    let folder = create_gallery("g-set", "syncs-late", 2);
+    let sweep = |flags: &str| {
+        folder.atropos(&format!(
+            "sweep test.toml --seeds 0..6 --set seed=0 {flags}"
+        ))
+    };
+    let read =
+        |out: &str| ["csv", "json"].map(|form| folder.read(&format!("{out}/test/sweep.{form}")));
+
+    let text = sweep("--threads 1 --out one").with(1).unwrapped();
+    assert!(text.contains("kinds of state tried"), "{text}");
+
+    sweep("--threads 3 --out three").with(1);
+    assert_eq!(read("one"), read("three"));
+
+    sweep("--shard 0/2 --out shards");
+    sweep("--shard 1/2 --out shards");
+    folder.atropos("merge shards/test --out merged").with(1);
+    assert_eq!(read("one"), read("merged"));
+}
+
+/// The pauses move each sync, so a cut at a fixed time would need them.
+#[test]
+#[ignore = "slow tier"]
+fn shrink_keeps_only_the_cut() {
+    let pauses = "faults = [{ kind = 'pause', target = 0, every = '30ms', for = '7ms' }]";
+    let crash = "{ kind = 'crash', target = 0, for = '1ms', when = { moment = 'answers-unsynced', nth = 9 } }";
+
+    for (faults, cuts) in [
+        (pauses.to_owned(), "trial_cuts = 8"),
+        (pauses.replace(" }]", &format!(" }}, {crash}]")), ""),
+    ] {
+        let keys = format!("{cuts}\nrecovery = '100ms'");
+        let folder = write_scenario("g-set", "syncs-late", &format!("{SHORT}\n{faults}"), &keys);
+        let seed = (0..8)
+            .find(|seed| folder.atropos(&format!("run test.toml --seed {seed}")).code == Some(1));
+
+        let ended = folder.atropos(&format!(
+            "shrink test.toml --seed {} --effort 6 --json",
+            seed.unwrap()
+        ));
+        let report = parse_results(&ended.with(0));
+        assert_eq!(report["shrunk"]["faults"], 1, "{report:#}");
+
+        let path = report["file"].as_str().unwrap();
+        assert!(folder.read(path).contains("+cut"));
+        folder.atropos(&format!("run {path}")).with(0);
+    }
+}
+
+#[test]
+fn cut_keeps_to_max_down() {
+    for (max_down, crashes) in [(3, 3), (1, 1)] {
+        let servers = "processes = ['{{ bin }} serve']\nverify_determinism = false";
+        let swarm = format!("[swarm]\nkinds = ['slow_disk']\nmax_down = {max_down}");
+        let folder = create_ready_store(3, servers, &swarm);
+
+        let ended = folder.atropos("run test.toml --seed 1+cut4 --json");
+        assert_eq!(parse_results(&ended)["faults"]["crashes"], crashes);
+    }
+}
+
+#[test]
+fn cut_that_cannot_occur_is_reported() {
+    let folder = create_gallery("g-set", "", 0);
+
+    let err = folder.atropos("run test.toml --seed 0+cut9999").with(0).err;
+    assert!(err.contains("the run never reaches `cut9999`"), "{err}");
+
+    for (arguments, needs) in [
+        ("test.toml --seed 0+kill1", "a crash test"),
+        (
+            "raft/leader-partition --seed 0+cut1",
+            "`protocol = \"servers\"`",
+        ),
+    ] {
+        let err = folder.atropos(&format!("run {arguments}")).with(2).err;
+        assert!(err.contains(needs), "{err}");
+    }
+}
