@@ -9,7 +9,8 @@ use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 
 use super::host_files::{
-    copy_files, empty_folders_in_memory, read_log_files, write_file_in_memory, write_system_files,
+    copy_files, empty_folders_in_memory, move_disk, read_log_files, write_file_in_memory,
+    write_system_files,
 };
 use super::kernel::{
     DamageKind, DeadPort, Devices, Disk, DiskCopy, DiskEvent, DiskImage, DiskRules, DiskStop,
@@ -452,12 +453,25 @@ impl Host {
     }
 
     /// Replaces the disk by what `stop` leaves of `copy`. Returns what `crash_disk` does.
-    pub(crate) fn start_from(&mut self, copy: &DiskCopy, stop: DiskStop) -> io::Result<[u64; 2]> {
+    ///
+    /// A database has a thousand files, of which few differ from those of a `donor`. No program may
+    /// run on that host, and none may start there again.
+    pub(crate) fn start_from(
+        &mut self,
+        (copy, stop): (&DiskCopy, DiskStop),
+        donor: Option<Host>,
+    ) -> io::Result<[u64; 2]> {
         self.copy_files_if_due(copy.read_time());
+
+        let source = donor.as_ref().unwrap_or(self);
+        let clean = source.access(|devices| devices.disk.list_clean_files());
+        if let Some(donor) = donor {
+            move_disk(&donor.kernel.borrow(), &self.kernel.borrow())?;
+        }
 
         let spared = self.list_spared_files();
         let losses = self.access_disk(|disk, kernel| {
-            disk.start_from((copy, stop), &mut kernel.folder, &spared)
+            disk.start_from((copy, stop), (&mut kernel.folder, &clean), &spared)
         })?;
         Ok(self.report_losses(&losses))
     }

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use super::kernel::{Kernel, copy_with_holes, find_ip_address};
+use super::kernel::{DATA, Kernel, TEMPORARY, copy_with_holes, find_ip_address};
 use super::scratch::remove_folder;
 use super::wire::{MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER, USER};
 use crate::base::{Address, ClientId, NodeId};
@@ -77,13 +77,19 @@ pub(super) fn empty_folders_in_memory(kernel: &mut Kernel) -> io::Result<()> {
 /// False if the folders in which programs can write are empty. `own` is the real folder of the host.
 #[cfg(target_os = "linux")]
 pub(super) fn has_own_files(own: &Path) -> bool {
-    use super::kernel::{DATA, TEMPORARY};
-
     let on_disk = [DATA, TEMPORARY].map(|name| own.join(name));
     let in_memory = FOLDERS_IN_MEMORY.map(|name| own.join(SYSTEM_FOLDER).join(name));
 
     let is_empty = |folder| fs::read_dir(folder).is_ok_and(|mut all| all.next().is_none());
     !on_disk.into_iter().chain(in_memory).all(is_empty)
+}
+
+/// Gives the real files of one disk to another one, which must be empty.
+pub(super) fn move_disk(from: &Kernel, to: &Kernel) -> io::Result<()> {
+    for name in [DATA, TEMPORARY] {
+        fs::rename(from.real_folder().join(name), to.real_folder().join(name))?;
+    }
+    Ok(())
 }
 
 /// Returns the path under which programs see the file.

@@ -107,6 +107,8 @@ pub use outcome::{
     Measures, NOT_JUDGED, Outcome, PANIC, ReadStaleness, WriteLosses,
 };
 pub(crate) use panics::{catch_panic, catch_panic_with_mistakes};
+#[cfg(feature = "servers")]
+pub(crate) use program::NO_RECOVERY;
 #[doc(hidden)]
 pub use program::ProgramReport;
 pub use protocol::{Protocol, ProtocolRunner};

@@ -35,6 +35,9 @@ const AVAILABILITY: CheckSpec = CheckSpec {
     doc: "At least the share `program.availability` of the operations succeeds.",
 };
 
+/// The kind of violation if no read succeeds after a trial cut.
+pub(crate) const NO_RECOVERY: &str = "no-recovery";
+
 /// Fewer requests can all fail in a correct program, for example before its first election.
 const MIN_FAILED_REQUESTS: u64 = 10;
 /// A fifth of the compare-and-sets of a written register succeed, so fewer can conflict by chance.
@@ -226,7 +229,7 @@ impl ProgramReport {
         } else if is_complete {
             let waits = &outcome.private().unanswered_periods;
             let hang = explain_hang(waits, last_faults, scenario.duration);
-            let report = self.report_failed_recovery(outcome.ended);
+            let report = self.report_failed_recovery(scenario, outcome.ended);
             reports.push((
                 REQUESTS,
                 report.unwrap_or_else(|| self.check_requests(scenario, hang)),
@@ -487,7 +490,7 @@ impl ProgramReport {
     }
 
     /// After a trial cut, no fault is left, and a start has a known limit.
-    fn report_failed_recovery(&self, ended: SimTime) -> Option<CheckReport> {
+    fn report_failed_recovery(&self, scenario: &Scenario, ended: SimTime) -> Option<CheckReport> {
         let servers = self.servers.as_ref()?;
         if ended < servers.end_of_recovery? || !self.clients.finally_read.is_empty() {
             return None;
@@ -495,11 +498,12 @@ impl ProgramReport {
 
         let what = match servers.open_command {
             Some(key) => format!("`{key}` has not ended"),
+            None if scenario.clients.clients == 0 => return None,
             None => "no read has succeeded".to_owned(),
         };
         let detail = format!("{what} within `ready_timeout` after the last restart: see n0.log");
         Some(CheckReport::invalid(FirstViolation::new(
-            "no-recovery",
+            NO_RECOVERY,
             detail,
         )))
     }

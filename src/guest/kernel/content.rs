@@ -36,6 +36,14 @@ impl Content {
         }
     }
 
+    /// A quick test for equal content, which misses equal pages that were written apart.
+    pub(super) fn shares_all_pages(&self, other: &Content) -> bool {
+        let mut pairs = self.pages.iter().zip(&other.pages);
+
+        (self.size, self.pages.len()) == (other.size, other.pages.len())
+            && pairs.all(|(own, other)| own.0 == other.0 && Arc::ptr_eq(own.1, other.1))
+    }
+
     pub(super) fn has_page(&self, number: u64) -> bool {
         self.pages.contains_key(&(number * PAGE_BYTES))
     }

@@ -13,7 +13,7 @@ use super::edits::{Edit, Edits};
 use super::file_system::{File, FileId, FileSystem};
 use super::folder::OwnFolder;
 use super::real_files::identify;
-use super::restore::SparedFiles;
+use super::restore::{CleanFiles, SparedFiles};
 use crate::base::{Digest, NodeId, RandomStream, RandomStreamId, Seed, SimTime, Survivors};
 use crate::guest::wire::Inode;
 
@@ -84,7 +84,7 @@ impl Disk {
     pub(in crate::guest) fn start_from(
         &mut self,
         (copy, stop): (&DiskCopy, DiskStop),
-        folder: &mut OwnFolder,
+        (folder, clean): (&mut OwnFolder, &CleanFiles),
         spared_paths: &[String],
     ) -> io::Result<Vec<Loss>> {
         let spared = SparedFiles::copy(&copy.files, spared_paths);
@@ -99,7 +99,7 @@ impl Disk {
         self.syncs.forget_failures();
         folder.restore_inodes(&copy.inodes);
 
-        self.rebuild_real_folder(folder)?;
+        self.rebuild_real_folder(clean, folder)?;
         Ok(state.losses)
     }
 

@@ -126,6 +126,8 @@ pub(super) struct Machine {
     /// True if the disk is from another simulation, in which a fault has damaged it.
     pub(super) has_older_damage: bool,
     pub(super) pending_stop: Option<PendingStop>,
+    /// The host of an earlier simulation, whose real files save work.
+    pub(super) donor: Option<Host>,
     /// The files as the scenario has them. The servers may have changed them since.
     pub(super) installed: BTreeMap<&'static str, String>,
     /// Those that the prepared disk has got.

@@ -390,7 +390,9 @@ impl ServerNode {
 
             let last_crash = self.deployment.to_time_of_hosts(last_crash);
             let [lost, torn] = match pending_stop {
-                Some(PendingStop { disk, stop }) => host.start_from(&disk, stop)?,
+                Some(PendingStop { disk, stop }) => {
+                    host.start_from((&disk, stop), machine.donor.take())?
+                }
                 None => host.crash_disk(last_crash, &mut ctx.random())?,
             };
 

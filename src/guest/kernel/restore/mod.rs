@@ -7,6 +7,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::content::Content;
 use super::crash::Loss;
 use super::disk::{Disk, MODE_OF_FOLDER};
 use super::file_system::{File, FileId};
@@ -16,6 +17,9 @@ use crate::base::Draw;
 use crate::guest::scratch::remove_folder;
 use crate::guest::wire::linux::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IRWXU};
 pub(super) use spared::SparedFiles;
+
+/// The mode and the content of real files, by their paths within the folder of their host.
+pub(in crate::guest) struct CleanFiles(BTreeMap<PathBuf, (u32, Content)>);
 
 impl Disk {
     /// Replaces the real files by those that have survived. No program may run.
@@ -60,18 +64,53 @@ impl Disk {
         Ok(losses)
     }
 
-    /// Replaces all real files by those of the model, which must have no unsynced change.
-    pub(super) fn rebuild_real_folder(&mut self, folder: &mut OwnFolder) -> io::Result<()> {
-        let mut kept = BTreeSet::new();
+    /// Lists the real files that have their durable content. No program may run.
+    pub(in crate::guest) fn list_clean_files(&self) -> CleanFiles {
+        let paths = self.list_paths(Path::new("")).into_iter();
+        let clean = paths.filter_map(|(path, id)| {
+            let file = &self.files.files[&id];
+            let is_clean =
+                is_reusable(file) && file.links == 1 && !self.changed_inodes.contains(&id);
+            is_clean.then(|| (path, (file.mode, file.stored.clone())))
+        });
 
+        CleanFiles(clean.collect())
+    }
+
+    /// Makes the real files equal to those of the model, which must have no unsynced change. The real
+    /// folder may be that of another disk, and has the `clean` files.
+    pub(super) fn rebuild_real_folder(
+        &mut self,
+        CleanFiles(clean): &CleanFiles,
+        folder: &mut OwnFolder,
+    ) -> io::Result<()> {
+        let paths = self.list_paths(folder.path());
+        let is_unchanged = |(path, id): &&(PathBuf, FileId)| {
+            let file = &self.files.files[id];
+            let known = path
+                .strip_prefix(folder.path())
+                .ok()
+                .and_then(|path| clean.get(path));
+
+            known.is_some_and(|(mode, content)| {
+                *mode == file.mode && file.links == 1 && content.shares_all_pages(&file.stored)
+            })
+        };
+        let unchanged =
+            BTreeSet::from_iter(paths.iter().filter(is_unchanged).map(|(path, _)| &**path));
+
+        let mut kept = BTreeSet::new();
         for id in &self.roots {
             let root = folder.path().join(&self.files.files[id].path);
             set_mode(&root, MODE_OF_FOLDER)?;
-            remove_changed_files(&root, &BTreeSet::new(), &mut kept)?;
+            remove_changed_files(&root, &unchanged, &mut kept)?;
             folder.replace(&root, *id)?;
         }
 
-        self.restore(&self.list_paths(folder.path()), &kept, folder)
+        for (path, id) in paths.iter().filter(|(path, _)| kept.contains(path)) {
+            folder.replace(path, *id)?;
+        }
+        self.restore(&paths, &kept, folder)
     }
 
     /// Creates the `paths` that are not `kept`.

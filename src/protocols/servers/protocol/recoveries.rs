@@ -8,12 +8,12 @@ use super::prepared_disks::Prepared;
 use crate::base::{Fork, Seed, SimDuration, SimTime, TrialCut};
 use crate::check::Verdict;
 use crate::faults::TrialOrder;
-use crate::guest::{DiskImage, Transcript};
+use crate::guest::{DiskImage, Host, Transcript};
 use crate::protocols::servers::cuts::{
     Cuts, DOWNTIME, Recording, Sampling, Trial, TrialResult, Trials, seed_recovery,
 };
 use crate::protocols::servers::deployment::{Deployment, Phase};
-use crate::run::{LIMITS, Outcome, Watcher};
+use crate::run::{LIMITS, NO_RECOVERY, Outcome, Watcher};
 use crate::scenario::Scenario;
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
@@ -56,12 +56,16 @@ pub(super) fn run_with_cuts(
         start_of_run: deployment.start_of_run.get(),
         images: Arc::clone(&deployment.images),
         transcript: &transcript,
+        donors: match outcome.violation() {
+            Some(_) => Vec::new(),
+            None => take_hosts(&deployment),
+        },
         is_crash_test: config.run.is_some(),
+        judges_recovery: config.run.is_some() || has_working_clients(&outcome),
         seed,
     };
     recovery.scenario.forgive_trial_cut();
 
-    // The processes of the run end here.
     drop(deployment);
 
     let simulate = |trial: &Trial| recovery.simulate(trial, watcher);
@@ -107,6 +111,22 @@ fn measure_recovery(scenario: &Scenario, deployment: &Deployment) -> SimDuration
     recovery + timeout + attempts.max(MaelstromConfig::FINAL_POLLS)
 }
 
+fn take_hosts(deployment: &Deployment) -> Vec<Option<Host>> {
+    let machines = deployment.machines.iter();
+    machines
+        .map(|machine| machine.borrow_mut().host.take())
+        .collect()
+}
+
+/// True if each type of request has succeeded in the run.
+fn has_working_clients(outcome: &Outcome) -> bool {
+    let mut counts = outcome
+        .program
+        .iter()
+        .flat_map(|report| report.clients.requests.values());
+    outcome.operations.ok > 0 && counts.all(|counts| counts.ok + counts.conflicts > 0)
+}
+
 fn is_cut_short(outcome: &Outcome) -> bool {
     let is_refused = (outcome.program.as_ref()).is_none_or(|report| report.refusal.is_some());
     is_refused || outcome.checks.iter().any(|check| check.name == LIMITS)
@@ -141,7 +161,11 @@ struct Recovery<'a> {
     start_of_run: SimDuration,
     images: Arc<[DiskImage]>,
     transcript: &'a Transcript,
+    /// The hosts of the last simulation.
+    donors: Vec<Option<Host>>,
     is_crash_test: bool,
+    /// If false, the client can be the reason why no read succeeds.
+    judges_recovery: bool,
     seed: Seed,
 }
 
@@ -182,9 +206,18 @@ impl Recovery<'_> {
             .transcript
             .replace(self.transcript.copy_first_lines(trial.lines));
 
+        for (machine, donor) in deployment.machines.iter().zip(self.donors.drain(..)) {
+            machine.borrow_mut().donor = donor;
+        }
+
         let outcome = phases.show(&self.scenario, seed, &mut HiddenPhase(watcher));
         if !watcher.on_hidden_event() {
             return None;
+        }
+
+        // After a turn that was cut short, the model of a disk can lack changes of the real files.
+        if !is_cut_short(&outcome) && outcome.violation().is_none() {
+            self.donors = take_hosts(&deployment);
         }
 
         let recording = deployment.cuts.take().recording;
@@ -195,6 +228,13 @@ impl Recovery<'_> {
         let report = outcome.program.as_ref();
         let is_refused = report.is_some_and(|report| report.refusal.is_some());
         let has_read = report.is_some_and(|report| !report.clients.finally_read.is_empty());
+
+        let is_silent = outcome
+            .cause()
+            .is_some_and(|cause| cause.kind == NO_RECOVERY);
+        if is_silent && !self.judges_recovery {
+            return TrialResult::NotJudged;
+        }
 
         // Only the second run can tell the user why a check cannot run.
         if outcome.violation().is_some() || (is_refused && self.is_crash_test) {

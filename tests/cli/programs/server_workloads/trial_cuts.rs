@@ -69,6 +69,13 @@ fn server_that_does_not_start_again_fails() {
 }
 
 #[test]
+fn server_that_has_never_served_is_not_blamed() {
+    let keys = "trial_cuts = 2\nready_timeout = '1s'\nawait_ready = false";
+    let results = run(&write_scenario("lin-kv", "refuses-all", SHORT, keys), 3);
+    assert_eq!(results["protocol_counters"]["trial_cuts_unjudged"], 2);
+}
+
+#[test]
 fn second_cut_interrupts_the_recovery() {
     let results = run(&create_gallery("g-set", "rewrites-in-recovery", 24), 1);
 
