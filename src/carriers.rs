@@ -65,7 +65,7 @@ impl Fork {
 
     fn encode_cut(cut: TrialCut) -> Fork {
         let (form, position, number) = match cut {
-            TrialCut::Kill { change } => (0, change, 0),
+            TrialCut::Kill { position } => (0, position, 0),
             TrialCut::Power { point, survivors } => match survivors {
                 Survivors::Numbered(number) => (1, point, number),
                 Survivors::Random(number) => (2, point, number),
@@ -83,7 +83,7 @@ impl Fork {
         let (point, Seed(number)) = (code as u32, self.seed);
 
         let survivors = match code >> 32 {
-            0 => return Some(TrialCut::Kill { change: point }),
+            0 => return Some(TrialCut::Kill { position: point }),
             1 => Survivors::Numbered(number),
             2 => Survivors::Random(number),
             _ => return None,

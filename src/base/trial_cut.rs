@@ -8,8 +8,8 @@ use std::str::FromStr;
 pub(crate) enum TrialCut {
     /// The points count from 1, and anew after each cut.
     Power { point: u32, survivors: Survivors },
-    /// Ends the processes of a crash test just before the change of their files with this number.
-    Kill { change: u32 },
+    /// Ends the processes of a crash test before, within or after a call. The positions count from 1.
+    Kill { position: u32 },
 }
 
 /// Decides which unsynced changes outlast a power cut.
@@ -57,9 +57,9 @@ impl FromStr for TrialCut {
 fn parse(text: &str) -> Option<TrialCut> {
     let parse_position = |digits: &str| digits.parse().ok().filter(|number| *number > 0);
 
-    if let Some(change) = text.strip_prefix("kill") {
-        let change = parse_position(change)?;
-        return Some(TrialCut::Kill { change });
+    if let Some(digits) = text.strip_prefix("kill") {
+        let position = parse_position(digits)?;
+        return Some(TrialCut::Kill { position });
     }
 
     let text = text.strip_prefix("cut")?;
@@ -76,7 +76,7 @@ fn parse(text: &str) -> Option<TrialCut> {
 impl fmt::Display for TrialCut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (point, survivors) = match *self {
-            TrialCut::Kill { change } => return write!(f, "kill{change}"),
+            TrialCut::Kill { position } => return write!(f, "kill{position}"),
             TrialCut::Power { point, survivors } => (point, survivors),
         };
 

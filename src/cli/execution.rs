@@ -10,7 +10,7 @@ use super::{CommandContext, ExitCode};
 use crate::base::long_text::{shorten_to_difference, shorten_trace_text};
 use crate::base::{Digest, ForkedSeed, SimDuration, SimTime};
 use crate::check::Verdict;
-use crate::faults::TrialOrder;
+use crate::faults::{Coverage, TrialOrder};
 use crate::history::{History, HistoryOperation};
 use crate::report::palette::{BAD, HEADING, style_text};
 use crate::report::{
@@ -91,7 +91,7 @@ impl FinishedRun {
         let run = |seed: &ForkedSeed| {
             FinishedRun::run_one_of_many_seeds(runner, known, seed, verification, interrupt)
         };
-        let has_failed = |run: &FinishedRun| run.outcome.violation().is_some();
+        let has_failed = |run: &FinishedRun| run.outcome.confirms_cut(known.0);
 
         let (mut run, trials) = order.execute(seed, run, has_failed)?;
         if let Some(trials) = trials {
@@ -103,6 +103,9 @@ impl FinishedRun {
             results.wall_seconds = Some(watch.elapsed_seconds());
             results.memory_exhausted = run.results.memory_exhausted;
             results.deterministic = run.results.deterministic;
+            if run.mismatch.is_none() {
+                run.code = ExitCode::from_verdict(run.outcome.verdict, results.expected);
+            }
             run.results = results;
         }
         Ok(run)
@@ -431,6 +434,13 @@ impl FinishedRun {
             _ if difference.is_by_program => format!("different from the recorded run ({verdict})"),
             Some(true) => format!("{verdict}, deterministic"),
             Some(false) => format!("not deterministic ({verdict})"),
+            None => verdict,
+        };
+
+        let coverage = (self.outcome.private().trials.as_ref()).and_then(|trials| trials.coverage);
+        let verdict = match coverage.filter(|_| self.outcome.verdict == Verdict::Valid) {
+            Some(Coverage::All) => format!("{verdict}, all states tried"),
+            Some(_) => format!("{verdict}, not all states tried"),
             None => verdict,
         };
 

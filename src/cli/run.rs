@@ -1,11 +1,13 @@
 //! `atropos run`: runs a scenario with one seed or with a range of seeds.
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use clap::Args;
 
 use super::execution::{FinishedRun, Verification};
+use super::output::format_replay_command;
 use super::progress_bar::StatusLine;
 use super::run_options::{RunOptions, SeedRange};
 use super::sweep::{SweepPlan, SweepScenario, run_sweep};
@@ -14,7 +16,7 @@ use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scen
 use crate::base::ForkedSeed;
 use crate::check::Verdict;
 use crate::faults::{TrialAccount, TrialOrder};
-use crate::report::palette::{WARNING, style_text};
+use crate::report::palette::{FAINT, WARNING, style_text};
 use crate::run::{Watcher, run_with_latency_parts};
 use crate::scenario::Scenario;
 use crate::sweep::{RunFunction, RunProgress, Stopwatch};
@@ -176,9 +178,38 @@ fn run_one_seed(
         session,
     );
 
+    let written = written.and_then(|()| print_command_for_files(&run, scenario, args, session));
+
     // The command prints the report even if the results could not be saved.
     saved?;
     Ok(written?)
+}
+
+/// The check of a crash test changes the files, so the command copies them at the restart.
+fn print_command_for_files(
+    run: &FinishedRun,
+    scenario: &Scenario,
+    args: &RunArguments,
+    session: &mut CommandContext,
+) -> io::Result<()> {
+    let seed = run.outcome.forked_seed();
+    let is_wanted = scenario.is_crash_test() && !seed.list_cuts().is_empty() && !session.quiet;
+    let Some(cut) = run.outcome.strikes.last().filter(|_| is_wanted) else {
+        return Ok(());
+    };
+
+    let replay = format_replay_command(
+        &args.scenario,
+        &args.options.set,
+        seed,
+        None,
+        &args.options.out,
+    );
+    let (label, until) = (style_text(FAINT, "files    "), cut.until.as_ns());
+    writeln!(
+        session.choose_output_stream(),
+        "{label}{replay} --until {until}ns --save-files crashed -q"
+    )
 }
 
 fn order_trials(time: Option<(Stopwatch, f64)>, progress: Arc<RunProgress>) -> TrialOrder {

@@ -30,7 +30,7 @@ pub use partitions::PartitionShape;
 pub use schedule::FaultAction;
 pub(crate) use schedule::ScheduledFault;
 pub use schedule::{Healing, When};
-pub(crate) use trial_cuts::{CrashKind, TrialAccount, TrialFocus, TrialOrder};
+pub(crate) use trial_cuts::{Coverage, CrashKind, TrialAccount, TrialFocus, TrialOrder};
 
 use crate::base::SimDuration;
 use crate::base::keys::{Key, KeyKind, KeyProblem, ScenarioItem, Section, Settings, Target, keys};

@@ -18,7 +18,7 @@ thread_local! {
     static ACCOUNT: RefCell<Option<TrialAccount>> = const { RefCell::new(None) };
 }
 
-/// Follows each trial. If it returns false, no further one begins.
+/// Precedes each trial. If it returns false, the trials end.
 pub(crate) type TrialListener = Arc<dyn Fn(&TrialAccount) -> bool + Send + Sync>;
 
 #[derive(Clone)]
@@ -67,14 +67,41 @@ pub(crate) struct TrialAccount {
     /// The hash of each kind of state.
     pub(crate) passed_kinds: BTreeSet<u64>,
     pub(crate) tried_kinds: BTreeSet<u64>,
-    /// Says whether a crash test has tried each state that the model of the disk has.
+    /// Only a crash test has it.
     #[serde(skip)]
-    pub(crate) has_tried_all: Option<bool>,
+    pub(crate) coverage: Option<Coverage>,
     /// The events of all trials.
     #[serde(skip)]
     pub(crate) events: u64,
     #[serde(skip)]
     pub(crate) suspects: Vec<Vec<TrialCut>>,
+}
+
+/// Which of the states that the model of the disk has were tried.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Coverage {
+    All,
+    UntilFailure,
+    UntilCount,
+    UntilTime,
+    OnlyAtCalls,
+    Sample,
+}
+
+impl Coverage {
+    /// Returns `None` if no state is left.
+    pub(crate) fn explain_rest(self) -> Option<&'static str> {
+        Some(match self {
+            Coverage::All => return None,
+            Coverage::UntilFailure => "the test ends at the first failure",
+            Coverage::UntilCount => {
+                "`crash-test --for` or a higher `servers.trial_cuts` tries more"
+            }
+            Coverage::UntilTime => "a longer `--for` tries more",
+            Coverage::OnlyAtCalls => "no crash comes between two changes of a mapped file",
+            Coverage::Sample => "some moments have too many, and got a sample",
+        })
+    }
 }
 
 impl Default for TrialOrder {
@@ -162,6 +189,11 @@ impl TrialAccount {
 
     /// Returns `None` without any point.
     pub(crate) fn summarize(&self) -> Option<String> {
+        if self.coverage.is_some() {
+            let (kills, cuts) = (self.kills, self.trials - self.kills);
+            return Some(format!("{kills} after a kill, {cuts} after a power cut"));
+        }
+
         let points = pluralize(self.points, "point", "points");
         let mut text = match (self.points, self.passed_kinds.len() as u64) {
             (0, _) => return None,
@@ -173,9 +205,6 @@ impl TrialAccount {
             ),
         };
 
-        if self.kills > 0 {
-            text += &format!("; {} of the trials after a kill", self.kills);
-        }
         if self.unjudged > 0 {
             text += &format!("; {} not judged", self.unjudged);
         }

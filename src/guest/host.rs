@@ -254,6 +254,14 @@ impl Host {
         self.client_starts += 1;
     }
 
+    /// The next client gets other random numbers before its first read than those of a usual run.
+    pub(crate) fn skip_client_starts(&mut self) {
+        /// The last start that is still a fork.
+        const LATE_START: u64 = 7;
+
+        self.client_starts = LATE_START;
+    }
+
     pub(super) fn link(&self, program: ProgramIndex) -> KernelLink {
         KernelLink {
             kernel: Rc::clone(&self.kernel),
@@ -503,11 +511,6 @@ impl Host {
     /// Returns the number of the last change of a file.
     pub(crate) fn count_changes(&self) -> u64 {
         self.access(|devices| devices.disk.count_changes())
-    }
-
-    /// True if a file was mapped since the last call.
-    pub(crate) fn take_use_of_mappings(&mut self) -> bool {
-        self.access(|devices| devices.disk.take_use_of_mappings())
     }
 
     /// From now on, `transcript` gets the stdout of all programs.

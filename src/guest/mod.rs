@@ -71,8 +71,8 @@ pub(crate) use clues::{FileDamage, Mention, Severity};
 pub(crate) use host::{Host, HostEvent, HostTime, SdkProbe};
 pub(crate) use inspection::Inspection;
 pub(crate) use kernel::{
-    DiskCopy, DiskEvent, DiskImage, DiskStop, NextSequence, Segment, SyncOutcome, Transcript,
-    UnreadOutput, UnsyncedPart, find_host, find_ip_address,
+    CallStage, DiskCopy, DiskEvent, DiskImage, DiskStop, KillPosition, NextSequence, Segment,
+    SyncOutcome, Transcript, UnreadOutput, UnsyncedPart, find_host, find_ip_address,
 };
 pub(crate) use language::RunnerKind;
 pub(crate) use lockstep::{

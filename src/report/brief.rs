@@ -47,7 +47,7 @@ pub(crate) fn format_brief_summary(
         .as_ref()
         .and_then(|all| all.summarize())
     {
-        text += &format_row("cuts", &trials);
+        text += &format_row(if is_crash_test { "states" } else { "cuts" }, &trials);
     }
 
     if let Some([fast, commit, execution]) = figures.calculate_commit_figures() {

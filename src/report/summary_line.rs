@@ -287,12 +287,12 @@ pub fn summarize_staleness(found: &Staleness) -> (Verdict, String) {
 
 fn summarize_valid_run(outcome: &Outcome, expected: Option<bool>) -> String {
     if let Some(trials) = &outcome.private().trials
-        && let Some(has_tried_all) = trials.has_tried_all
+        && let Some(coverage) = trials.coverage
     {
         let states = pluralize(trials.trials, "state", "states");
-        return match has_tried_all {
-            true => format!("No violation in {states}: all were tried."),
-            false => format!("No violation in {states}, but not all were tried."),
+        return match coverage.explain_rest() {
+            None => format!("No violation in {states}: all were tried."),
+            Some(why) => format!("No violation in {states}, but not all were tried: {why}."),
         };
     }
 

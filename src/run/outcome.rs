@@ -16,7 +16,7 @@ use crate::check::{
     CheckInput, CheckReport, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
 };
 use crate::engine::{Counters, InjectionLog};
-use crate::faults::{CrashKind, TrialAccount};
+use crate::faults::{Coverage, CrashKind, TrialAccount};
 use crate::history::{History, HistoryOperation, OutcomeCounts};
 use crate::monitor::{Election, ProtocolEvents};
 use crate::scenario::Scenario;
@@ -172,7 +172,8 @@ impl Outcome {
             ("trial_cuts_unjudged", account.unjudged),
             ("trial_cuts_unconfirmed", account.unconfirmed),
         ]);
-        if let Some(has_tried_all) = account.has_tried_all {
+        if let Some(coverage) = account.coverage {
+            let has_tried_all = coverage.explain_rest().is_none();
             let counters = [
                 ("trial_kills", account.kills),
                 ("all_states_tried", has_tried_all.into()),
@@ -180,7 +181,32 @@ impl Outcome {
             self.protocol_counters.extend(counters);
         }
 
+        let doubt = match account.coverage {
+            Some(_) if account.unconfirmed > 0 => Some(
+                "`check` has failed in one state, but not in a second run: it depends on chance",
+            ),
+            Some(Coverage::UntilTime) if account.trials == 0 => {
+                Some("`--for` has left no time for a crash")
+            }
+            _ => None,
+        };
+        if let Some(doubt) = doubt.filter(|_| self.verdict == Verdict::Valid) {
+            self.verdict = Verdict::Unknown;
+            self.checks.push(CheckResult {
+                name: EVIDENCE,
+                verdict: Verdict::Unknown,
+                detail: Some(doubt.to_owned()),
+                at: None,
+            });
+        }
+
         self.private_mut().trials = Some(Box::new(account));
+    }
+
+    /// True if the run confirms the failed trial of its cut. A check of a crash test that reaches a
+    /// limit is no violation, but the user must learn of its state.
+    pub(crate) fn confirms_cut(&self, scenario: &Scenario) -> bool {
+        self.violation().is_some() || (self.verdict == Verdict::Unknown && scenario.is_crash_test())
     }
 
     /// Two failures have the same reason if the same check fails first, with the same kind of

@@ -459,7 +459,8 @@ impl ProgramReport {
         }
         if let Some(key) = servers.open_command {
             return Some(format!(
-                "`{key}` has not ended within `duration`: see n0.log"
+                "`{key}` has not ended within the simulated `duration` of {}: see n0.log",
+                scenario.duration
             ));
         }
         if clients == 0 {
@@ -492,16 +493,14 @@ impl ProgramReport {
     /// After a trial cut, no fault is left, and a start has a known limit.
     fn report_failed_recovery(&self, scenario: &Scenario, ended: SimTime) -> Option<CheckReport> {
         let servers = self.servers.as_ref()?;
-        if ended < servers.end_of_recovery? || !self.clients.finally_read.is_empty() {
+        let has_no_read = scenario.clients.clients > 0 && self.clients.finally_read.is_empty();
+        if ended < servers.end_of_recovery? || !has_no_read {
             return None;
         }
 
-        let what = match servers.open_command {
-            Some(key) => format!("`{key}` has not ended"),
-            None if scenario.clients.clients == 0 => return None,
-            None => "no read has succeeded".to_owned(),
-        };
-        let detail = format!("{what} within `ready_timeout` after the last restart: see n0.log");
+        let detail =
+            "no read has succeeded within `ready_timeout` after the last restart: see n0.log"
+                .to_owned();
         Some(CheckReport::invalid(FirstViolation::new(
             NO_RECOVERY,
             detail,

@@ -277,7 +277,7 @@ impl<'a> Effects<'a> {
         let at_healing = self.scenario().liveness.healing.is_some_and(|healing| {
             !healing.core.is_zero() || self.may_inject(&["fail_sync", "full_disk"])
         });
-        at_healing || self.may_inject(&CRASHES)
+        at_healing || self.may_inject(&CRASHES) || self.scenario().has_trial_cuts()
     }
 
     /// Returns true if some seed can send one of the admin commands `names`.

@@ -10,6 +10,7 @@ use super::{Declarations, Liveness, NodeKind, ProtocolSpec, Scenario};
 use crate::base::keys::{AdminArguments, AdminCommand, SettingValue, Settings};
 use crate::base::{ForkedSeed, SimDuration, TrialCut, intern};
 use crate::faults::KINDS;
+use crate::guest::ServerConfig;
 use crate::workload::{MaelstromConfig, WorkloadConfig};
 
 const COMMANDS: &str = "commands";
@@ -231,6 +232,12 @@ impl Scenario {
 
     pub(crate) fn is_crash_test(&self) -> bool {
         self.servers().is_some_and(|config| config.run.is_some())
+    }
+
+    /// Swarm testing can add them too.
+    pub(crate) fn has_trial_cuts(&self) -> bool {
+        let tries_cuts = |config: ServerConfig| config.run.is_some() || config.trial_cuts > Some(0);
+        self.servers().is_some_and(tries_cuts) || !self.forked_seed().list_cuts().is_empty()
     }
 
     pub(super) fn check_cuts_of_seed(&self, seed: &ForkedSeed) -> Result<(), String> {

@@ -158,7 +158,7 @@ impl Registry {
             };
 
             let seed = ForkedSeed::new(seed, scenario.forks_of_seed(seed));
-            let has_failed = |outcome: &Outcome| outcome.violation().is_some();
+            let has_failed = |outcome: &Outcome| outcome.confirms_cut(scenario);
             Ok(TrialOrder::default()
                 .execute(&seed, run_seed, has_failed)?
                 .0)

@@ -78,7 +78,7 @@ impl RunProgress {
             Stage::Startup(events) => format!("starting, {}", pluralize(events, "event", "events")),
             Stage::Run(now) => format!("{} of {duration} simulated", now.since(SimTime::ZERO)),
             Stage::Checks => "checking".to_owned(),
-            Stage::Trials(count) => format!("{} tried", pluralize(count, "crash", "crashes")),
+            Stage::Trials(count) => format!("{} tried", pluralize(count, "state", "states")),
         };
 
         match position.runs {

@@ -789,7 +789,11 @@ impl<'a> Explanation<'a> {
                 format!("{node} reported {text} at {time}.{note}")
             };
             self.add_numbered(sentence, Subject::Step(step));
-            self.explain_chain(observation.origin.created_in);
+
+            // Nothing but timers drives a single host without clients.
+            if !recording.has_servers || recording.nodes > 1 || !self.operations.list.is_empty() {
+                self.explain_chain(observation.origin.created_in);
+            }
         }
 
         self.explain_unequal_states([first, violating]);

@@ -10,9 +10,10 @@ use self::templates::Templates;
 use super::generated_scenario::{ScenarioText, print_path, save_scenario};
 use super::run::{RunArguments, run_loaded_scenario};
 use super::run_options::{RunOptions, parse_simulated_time};
-use super::{CommandContext, CommandError, Result, results_folder, scenario_file};
+use super::{CommandContext, Result, results_folder, scenario_file};
 use crate::base::keys::SettingValue;
-use crate::base::{SimDuration, SimTime};
+use crate::base::{Digest, SimDuration, SimTime};
+use crate::run::Watcher;
 use crate::scenario::{NEWEST_EDITION, Scenario};
 use crate::sweep::{Stopwatch, run_guarded};
 
@@ -47,10 +48,16 @@ pub(super) struct CrashTestArguments {
     /// Try no power cuts, for a program that only promises to survive a kill
     #[arg(long)]
     only_kills: bool,
+    /// Allow all that the common file systems can do, and not only ext4
+    #[arg(long)]
+    strict: bool,
+    /// Let a power cut also tear a page between its sectors
+    #[arg(long)]
+    torn: bool,
     /// Give the commands this variable. A name alone keeps your value. Can be repeated
     #[arg(long, value_name = "NAME[=VALUE]")]
     env: Vec<String>,
-    /// Override a value of the scenario, as in servers.file_system=strict. Can be repeated
+    /// Override a value of the scenario, as in seed=7, but not in its file. Can be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// Write the scenario to FILE [default: DIR/crash-test.toml]
@@ -76,7 +83,16 @@ pub(super) fn test_crashes(args: &CrashTestArguments, session: &mut CommandConte
     let default_path = || args.out.join(format!("{COMMAND}.toml"));
     let path = args.scenario.clone().unwrap_or_else(default_path);
 
-    let text = format_scenario(args, path.parent().unwrap_or(Path::new("")));
+    let mut templates = Templates::default();
+    let text = format_scenario(args, path.parent().unwrap_or(Path::new("")), &mut templates);
+
+    for name in templates.list_other_files().filter(|_| !session.quiet) {
+        let _ = writeln!(
+            session.err,
+            "note: `{name}` means a file on the simulated disk; give yours by its absolute path"
+        );
+    }
+
     let scenario =
         scenario_file::load_scenario_from_text(session.protocols, &path, &text, &args.set)?;
     scenario_file::prepare_programs(&scenario)?;
@@ -115,24 +131,48 @@ fn require_end_in_time(
     session: &mut CommandContext,
 ) -> Result<()> {
     session.interrupt.listen_for_signals()?;
-    let limited = session
-        .interrupt
-        .with_deadline(watch, Some(limit.as_secs_f64()));
+    let mut deadline = Deadline {
+        watch,
+        seconds: limit.as_secs_f64(),
+        has_passed: false,
+    };
+    run_guarded(
+        session.runner,
+        scenario,
+        scenario.seed,
+        &mut deadline,
+        &session.interrupt,
+    )?;
 
-    match run_guarded(session.runner, scenario, scenario.seed, &mut (), &limited) {
-        Ok(_) => Ok(()),
-        Err(_) if session.interrupt.is_interrupted() => Err(CommandError::Interrupted),
-        Err(_) => Err(format!(
-            "the commands have not ended within {limit}, even without a crash: shorten `--run`, or \
-             raise `--for`"
+    if deadline.has_passed {
+        let remedy = "shorten `--run`, or raise `--for`";
+        return Err(format!(
+            "the commands have not ended within {limit}, even without a crash: {remedy}"
         )
-        .into()),
+        .into());
+    }
+    Ok(())
+}
+
+struct Deadline {
+    watch: Stopwatch,
+    seconds: f64,
+    has_passed: bool,
+}
+
+impl Watcher for Deadline {
+    fn on_event(&mut self, _: Digest) -> bool {
+        self.on_hidden_event()
+    }
+
+    fn on_hidden_event(&mut self) -> bool {
+        self.has_passed = self.watch.elapsed_seconds() >= self.seconds;
+        !self.has_passed
     }
 }
 
 /// `folder` is that of the scenario.
-fn format_scenario(args: &CrashTestArguments, folder: &Path) -> String {
-    let mut templates = Templates::default();
+fn format_scenario(args: &CrashTestArguments, folder: &Path, templates: &mut Templates) -> String {
     let run = templates.convert(&args.run);
     let check = templates.convert(&args.check);
 
@@ -150,6 +190,11 @@ fn format_scenario(args: &CrashTestArguments, folder: &Path) -> String {
     text.set("nodes", 1);
     text.set_time("duration", MAX_DURATION);
 
+    if args.torn {
+        text.table("[disk]");
+        text.set("torn", 0.5);
+    }
+
     text.table("[servers]");
     if let Some(program) = templates.find_first_program() {
         let program = scenario_file::make_path_relative(folder, program);
@@ -161,6 +206,9 @@ fn format_scenario(args: &CrashTestArguments, folder: &Path) -> String {
     text.set_text("run", &run);
     text.set_text("check", &check);
 
+    if args.strict {
+        text.set_text("file_system", "strict");
+    }
     if args.only_kills {
         text.set("only_kills", true);
     }

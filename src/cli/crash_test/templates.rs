@@ -3,6 +3,7 @@
 //! A command runs on the simulated disk, where the programs of the user's folder do not exist. So
 //! their names become paths from the folder of the first one, which is `servers.bin`.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use crate::cli::scenario_file::make_path_relative;
@@ -15,6 +16,7 @@ const SCRIPTS: [&str; 12] = [
 #[derive(Default)]
 pub(super) struct Templates {
     first_program: Option<PathBuf>,
+    other_files: BTreeSet<String>,
 }
 
 impl Templates {
@@ -22,20 +24,31 @@ impl Templates {
         self.first_program.as_deref()
     }
 
-    pub(super) fn convert(&mut self, line: &str) -> String {
-        let is_separator = |c: char| c.is_whitespace() || ";&|<>()'\"`=".contains(c);
-        let mut template = String::new();
+    /// Lists the words that name other files of the current folder, which the user may have meant.
+    pub(super) fn list_other_files(&self) -> impl Iterator<Item = &String> {
+        self.other_files.iter()
+    }
 
-        for piece in line.split_inclusive(is_separator) {
-            let word = piece.trim_end_matches(is_separator);
+    pub(super) fn convert(&mut self, line: &str) -> String {
+        let mut template = String::new();
+        let mut rest = line;
+
+        while !rest.is_empty() {
+            let word = find_word(rest, template.chars().next_back());
+            let separator = rest[word.len()..].chars().next();
+            rest = &rest[word.len() + separator.map_or(0, char::len_utf8)..];
 
             // The shell could not write there.
             let is_output = template.trim_end().ends_with('>');
-            template += &match !is_output && is_program(word) {
-                true => self.locate(Path::new(word)),
-                false => escape(word),
-            };
-            template += &piece[word.len()..];
+            if !is_output && is_program(word) {
+                template += &self.locate(Path::new(word));
+            } else {
+                let is_other = Path::new(word).is_relative() && Path::new(word).is_file();
+                self.other_files
+                    .extend((is_other && !is_output).then(|| word.to_owned()));
+                template += &escape(word);
+            }
+            template.extend(separator);
         }
         template
     }
@@ -60,6 +73,19 @@ impl Templates {
         };
         start.to_owned() + &escape(&path.to_string_lossy())
     }
+}
+
+/// Returns the start of `text`. After a quote as `previous`, the name of a program can have spaces.
+fn find_word(text: &str, previous: Option<char>) -> &str {
+    let quoted = previous
+        .filter(|c| "'\"".contains(*c))
+        .and_then(|quote| text.split_once(quote));
+    if let Some((name, _)) = quoted.filter(|(name, _)| is_program(name)) {
+        return name;
+    }
+
+    let is_separator = |c: char| c.is_whitespace() || ";&|<>()'\"`=".contains(c);
+    text.split(is_separator).next().unwrap_or_default()
 }
 
 /// A shell finds a bare name only in `PATH`.

@@ -224,7 +224,7 @@ impl File {
                 "; its last sync ended {}",
                 describe_time(sync.end, start_of_run)
             ),
-            None => "; it never had one".to_owned(),
+            None => "; none had ended before".to_owned(),
         };
         let from = lost.iter().map(|(_, from, _)| from).min();
         let to = lost.iter().map(|(.., to)| to).max();

@@ -13,6 +13,7 @@ use super::folder::{DATA, OwnFolder, TEMPORARY};
 use super::mappings::Mappings;
 use super::real_files::{convert_name, identify, set_mode};
 use super::syncs::{SyncOutcome, Syncs};
+use super::transcript::Transcript;
 use super::{Caller, ProgramIndex};
 use crate::base::SimTime;
 use crate::guest::scratch::remove_folder;
@@ -226,6 +227,33 @@ impl Disk {
         })
     }
 
+    /// As `execute`, but `transcript` learns of the changes before and within the call.
+    pub(super) fn transcribe(
+        &mut self,
+        caller: Caller,
+        request: FileRequest,
+        folder: &mut OwnFolder,
+        transcript: &mut Transcript,
+    ) -> Result<Reply, Errno> {
+        let written = match &request {
+            FileRequest::Write { offset, bytes, .. } => *offset..offset + bytes.len() as u64,
+            FileRequest::Describe { .. }
+            | FileRequest::CheckWritable { .. }
+            | FileRequest::CloseEmptied { .. }
+            | FileRequest::CheckSync { .. }
+            | FileRequest::MeasureSpace { .. } => return self.execute(caller, request, folder),
+            _ => 0..0,
+        };
+
+        self.follow_all_mappings();
+        let first = self.count_changes() + 1;
+
+        let reply = self.execute(caller, request, folder);
+        transcript.has_mapping |= !self.mappings.is_empty();
+        transcript.follow_call(first..self.count_changes() + 1, written);
+        reply
+    }
+
     /// The library reports no `close`. So the disk learns only on demand which removed files have ended.
     pub(super) fn depends_on_removed_files(&self, request: &FileRequest) -> bool {
         /// Bounds the memory. A process rarely keeps so many open.
@@ -261,11 +289,6 @@ impl Disk {
 
     pub(in crate::guest) fn count_changes(&self) -> u64 {
         self.files.last_change
-    }
-
-    /// True if a file was mapped since the last call. The order of such changes is unknown.
-    pub(in crate::guest) fn take_use_of_mappings(&mut self) -> bool {
-        self.mappings.take_use()
     }
 
     /// Ends the oldest sync, and returns the program that waits for it.

@@ -9,11 +9,12 @@ use super::content::ZEROS;
 use super::crash::Loss;
 use super::crash_draws::{NextSequence, NumberedDraws};
 use super::disk::Disk;
-use super::edits::{Edit, Edits};
+use super::edits::Edit;
 use super::file_system::{File, FileId, FileSystem};
 use super::folder::OwnFolder;
 use super::real_files::identify;
 use super::restore::{CleanFiles, SparedFiles};
+use super::transcript::{CallStage, KillPosition};
 use crate::base::{Digest, NodeId, RandomStream, RandomStreamId, Seed, SimTime, Survivors};
 use crate::guest::wire::Inode;
 
@@ -29,8 +30,27 @@ pub(crate) struct DiskCopy {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum DiskStop {
     PowerCut(Survivors),
-    /// A kill keeps all changes with a lower number.
-    KillBefore(u64),
+    /// Keeps the changes with a lower number, and so many bytes of the write with this one.
+    Kill {
+        change: u64,
+        bytes: u64,
+    },
+}
+
+impl DiskStop {
+    pub(crate) const KEEPS_ALL: DiskStop = DiskStop::Kill {
+        change: u64::MAX,
+        bytes: 0,
+    };
+
+    pub(crate) fn kill_at(position: &KillPosition) -> Self {
+        let (change, bytes) = match position.stage {
+            CallStage::Before => (position.call.start, 0),
+            CallStage::Within(bytes) => (position.call.start, bytes),
+            CallStage::After => (position.call.end, 0),
+        };
+        DiskStop::Kill { change, bytes }
+    }
 }
 
 /// What a stop has left of a copy.
@@ -177,8 +197,8 @@ impl DiskCopy {
                 let stream = RandomStreamId::Disk(self.host);
                 files.crash(&mut RandomStream::new(Seed(seed), stream))
             }
-            DiskStop::KillBefore(change) => {
-                files.keep_changes_until(change - 1);
+            DiskStop::Kill { change, bytes } => {
+                files.keep_changes_before(change, bytes);
                 Vec::new()
             }
         };
@@ -191,19 +211,7 @@ impl DiskCopy {
         }
     }
 
-    /// Lists the numbers of the unsynced changes that programs can see, in their order.
-    pub(crate) fn list_changes(&self) -> Vec<u64> {
-        let edits = self.files.files.values().flat_map(|file| &file.unsynced.0);
-        let visible =
-            edits.filter(|edit| matches!(edit.what, Edit::Write { .. } | Edit::Resize(_)));
-
-        let mut numbers = Vec::from_iter(visible.map(|edit| edit.number));
-        numbers.extend(self.files.journal.iter().map(|step| step.number));
-        numbers.sort_unstable();
-        numbers
-    }
-
-    /// Describes the call that has made one of the changes of `list_changes`.
+    /// Describes the call that has made an unsynced change, unless programs cannot see that.
     pub(crate) fn describe_change(&self, number: u64) -> Option<String> {
         if let Some(step) = self.files.journal.iter().find(|step| step.number == number) {
             return Some(step.what.description.clone());
@@ -229,14 +237,23 @@ impl DiskCopy {
 }
 
 impl FileSystem {
-    /// Afterwards, programs see the files as they were after the change with the number `last`.
-    fn keep_changes_until(&mut self, last: u64) {
+    /// Afterwards, programs see the files as they were `count` bytes into the change `number`.
+    fn keep_changes_before(&mut self, number: u64, count: u64) {
+        let last = number - 1;
         self.commit(last);
         self.journal.clear();
 
         for file in self.files.values_mut() {
             file.unsynced.store(&mut file.stored, last);
-            file.unsynced = Edits::default();
+
+            let next = std::mem::take(&mut file.unsynced).0.pop_front();
+            if let Some(Edit::Write { offset, bytes }) = next
+                .filter(|edit| edit.number == number && count > 0)
+                .map(|edit| edit.what)
+            {
+                file.stored
+                    .write(offset, &bytes[..bytes.len().min(count as usize)]);
+            }
 
             for (offset, bytes) in std::mem::take(&mut file.failed) {
                 file.stored.write(offset, &bytes);

@@ -20,7 +20,6 @@ use crate::guest::wire::Identity;
 pub(super) struct Mappings {
     by_process: BTreeMap<Caller, Vec<FileId>>,
     files: BTreeMap<FileId, MappedFile>,
-    was_used: bool,
 }
 
 pub(super) struct MappedFile {
@@ -38,11 +37,6 @@ impl Mappings {
 
     pub(super) fn is_empty(&self) -> bool {
         self.files.is_empty()
-    }
-
-    /// True if a file was mapped at any time since the last call.
-    pub(super) fn take_use(&mut self) -> bool {
-        std::mem::replace(&mut self.was_used, !self.files.is_empty())
     }
 
     /// Lists the changes that the file system has not learned of, each with its offset.
@@ -75,7 +69,6 @@ impl Mappings {
             known,
         };
         self.files.insert(file, mapped);
-        self.was_used = true;
         Ok(())
     }
 

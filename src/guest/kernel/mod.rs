@@ -89,7 +89,7 @@ pub(crate) use services::DeadPort;
 use shared_memory::{Origin, SharedMemory};
 pub(super) use sockets::{SocketEvent, Sockets};
 pub(crate) use syncs::SyncOutcome;
-pub(crate) use transcript::Transcript;
+pub(crate) use transcript::{CallStage, KillPosition, Transcript};
 use watches::Watches;
 
 use super::Inspection;
@@ -192,13 +192,8 @@ impl KernelLink {
         }
 
         let Some((process, request)) = wire::parse_line(wire::REQUEST, line) else {
-            let kernel = self.kernel.borrow();
-            if let Some((transcript, devices)) =
-                kernel.transcript.as_ref().zip(kernel.devices.as_ref())
-            {
-                transcript
-                    .borrow_mut()
-                    .follow(line, devices.disk.count_changes());
+            if let Some(transcript) = &self.kernel.borrow().transcript {
+                transcript.borrow_mut().follow_line(line);
             }
             return false;
         };
@@ -579,7 +574,17 @@ impl Kernel {
             let open = real_files::list_open_files(processes, self.folder.path());
             devices.disk.keep_removed_files(&open, &self.folder);
         }
-        let reply = devices.disk.execute(caller, request, &mut self.folder)?;
+
+        let disk = &mut devices.disk;
+        let reply = match &self.transcript {
+            Some(transcript) => disk.transcribe(
+                caller,
+                request,
+                &mut self.folder,
+                &mut transcript.borrow_mut(),
+            )?,
+            None => disk.execute(caller, request, &mut self.folder)?,
+        };
 
         if let Some(entry) = new_output {
             output.adopt(caller, &entry, &self.folder, is_new);
@@ -643,6 +648,7 @@ impl Kernel {
         news.ended_syncs = devices.disk.syncs.ended;
         news.has_failed_syncs = devices.disk.syncs.has_failures();
         news.spare_pages = devices.disk.count_free_blocks();
+        news.is_transcribed = self.transcript.is_some();
         news.mapped_files = devices.disk.mappings.list_identities();
         news.watched_events = self.watches.events;
         news.next_stop = self.next_stop.map_or(0, SimTime::as_ns);

@@ -216,6 +216,7 @@ impl ProgramMonitor {
         let tail = &self.tails[node.index()];
         let (at, damages) = &self.damages[node.index()];
         let mut damages = Vec::from_iter(damages);
+        damages.dedup_by_key(|damage| &damage.text);
         damages.sort_by_cached_key(|damage| Reverse(tail.find_mention(damage)));
 
         let mut text = String::new();

@@ -166,7 +166,12 @@ impl ServerClient {
         };
 
         match host.and_then(|mut host| host.boot(uptime).map(|()| host)) {
-            Ok(host) => self.host = Some(host),
+            Ok(mut host) => {
+                if self.deployment.cuts.borrow().has_occurred() {
+                    host.skip_client_starts();
+                }
+                self.host = Some(host);
+            }
             Err(error) => return self.refuse(&refuse_after(&error).to_string(), ctx),
         }
 

@@ -55,7 +55,7 @@ impl Conditions {
     pub(super) fn select_stop(&self, node: NodeId, of_point: NodeId, stop: DiskStop) -> DiskStop {
         match node == of_point || self.cuts_all_hosts() {
             true => stop,
-            false => DiskStop::KillBefore(u64::MAX),
+            false => DiskStop::KEEPS_ALL,
         }
     }
 }
@@ -90,8 +90,6 @@ pub(super) struct Deployment {
 
     /// What the command `run` of a crash test has printed.
     pub(super) transcript: Rc<RefCell<Transcript>>,
-    /// The number of the last change of a file before `run`.
-    pub(super) earlier_changes: Cell<u64>,
     /// True if `run` was killed before it had any effect.
     pub(super) is_untouched: Cell<bool>,
 
@@ -174,7 +172,6 @@ impl Deployment {
             pool,
             cuts: RefCell::default(),
             transcript: Rc::default(),
-            earlier_changes: Cell::new(0),
             is_untouched: Cell::new(false),
             records: Rc::new(RefCell::new(ProgramRecords::new(counts[0], counts[1]))),
             account: RefCell::new(ServerAccount::default()),

@@ -376,13 +376,15 @@ impl ServerNode {
 
         // In a trial, the host is new, but has the disk of an earlier one.
         let has_crashed = has_crashed || (is_new && pending_stop.is_some());
+        // A trial of a kill lacks the files in memory, so its second run must lack them too.
+        let reboots = has_crashed || pending_stop.is_some();
         let is_new = is_new && pending_stop.is_none();
 
         if is_replaced {
             host.replace_disk()?;
             machine.installed.clear();
             machine.corrupt_records = 0;
-        } else if has_crashed || pending_stop.is_some() {
+        } else if reboots {
             if has_crashed {
                 let at = last_crash.since(SimTime::ZERO);
                 log(format!("after its crash at {at}, the host starts"), ctx);
@@ -417,7 +419,7 @@ impl ServerNode {
         host.set_time(time, false);
         if is_new {
             host.boot(draw_first_uptime(&mut ctx.random()))?;
-        } else if has_crashed || is_replaced {
+        } else if reboots || is_replaced {
             host.boot(draw_between(UPTIME_AFTER_CRASH, &mut ctx.random()))?;
         }
 
@@ -470,7 +472,7 @@ impl ServerNode {
             !is_due
         });
         self.start_due_step(host, ctx);
-        self.start_due_test(host, ctx);
+        self.continue_test(host, ctx);
 
         let mut events = host.run();
         let kill = self.kill_if_due(&mut events, machine, ctx);
@@ -485,8 +487,8 @@ impl ServerNode {
 
         let sleep = machine.host.as_ref().and_then(Host::find_sleep);
         let starts = self.starts.values().chain(&self.tasks.next_step);
-        let test = self.crash_test.and_then(|test| test.start);
-        let starts = starts.chain(&test).chain(&self.next_point);
+        let test = self.crash_test.map(|test| test.timer);
+        let starts = starts.chain(test.iter().flatten()).chain(&self.next_point);
         let starts = starts.map(|start| start.since(time.steady));
         match starts.chain(sleep).min() {
             Some(sleep) => ctx.set_timer_until_step(Wake, sleep),
@@ -518,8 +520,9 @@ impl ServerNode {
                     self.attribute(index, format!("thread {call}")),
                 ));
             }
-            // The command of a crash test ends with its last process.
-            HostEvent::Output(_, Output::Detaches) if self.crash_test.is_some() => {}
+            HostEvent::Output(_, Output::Detaches) if self.crash_test.is_some() => {
+                self.detach_test(ctx)
+            }
             HostEvent::Ended(_, failure, end) if self.crash_test.is_some() => {
                 self.end_test((failure, end), machine, ctx);
             }

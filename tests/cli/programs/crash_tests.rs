@@ -94,9 +94,12 @@ fn kill_between_two_calls_is_found_and_replays() {
     let trace = folder.atropos(&format!("replay results/crash-test.toml --seed {seed}"));
     let trace = trace.with(1).unwrapped();
 
-    let kill = "`run` is killed just before the write of the bytes 0 to 4 of `data/file`";
+    let kill = "`run` is killed just after the change of `data/file` to 0 bytes";
     assert!(trace.contains(kill), "{trace}");
-    assert!(trace.contains("`check` starts with 0 lines"), "{trace}");
+    assert!(
+        trace.contains("`check` starts with 0 whole lines"),
+        "{trace}"
+    );
     assert!(
         trace.contains(results["digest"].as_str().unwrap()),
         "{trace}"
@@ -118,7 +121,68 @@ fn stdin_has_the_lines_until_each_kill() {
             }
         }
     }
-    assert_eq!(tried, [(1, 0), (3, 1), (3, 2)].into());
+    assert_eq!(tried, [(1, 0), (1, 1), (3, 1), (3, 2), (3, 3)].into());
+}
+
+#[test]
+fn kill_can_end_a_write_between_two_pages() {
+    let run = "dd if=/dev/zero of=new bs=10000 count=1";
+    let check = "[ ! -e new ] || [ $(wc -c <new) != 8192 ]";
+
+    let text = test(&Folder::new("crash-test"), run, check, "--only-kills")
+        .with(1)
+        .unwrapped();
+    assert!(
+        text.contains("killed 8192 bytes into the write of the bytes 0 to 10000"),
+        "{text}"
+    );
+}
+
+#[test]
+fn kill_keeps_the_changes_of_a_mapping_until_its_call() {
+    if !super::has_interpreter("python3") {
+        return;
+    }
+
+    let run = "python3 -Sc \"import mmap, os; m = mmap.mmap(os.open('file', os.O_RDWR), 0); \
+               m[:3] = b'mid'; os.mkdir('a'); m[:3] = b'new'; os.mkdir('b')\"";
+    let folder = Folder::new("crash-test");
+    test(
+        &folder,
+        run,
+        "! grep -q mid file || [ -e a ]",
+        "--only-kills",
+    )
+    .with(1);
+
+    let check = "if [ -e b ]; then grep -q new file; elif [ -e a ]; then ! grep -q old file; fi";
+    let text = test(&folder, run, check, "--only-kills")
+        .with(0)
+        .unwrapped();
+    assert!(
+        text.contains("between two changes of a mapped file"),
+        "{text}"
+    );
+}
+
+#[test]
+fn printed_command_saves_the_files_before_the_check() {
+    let folder = Folder::new("crash-test");
+    let check = "grep -q . file || { echo repaired >file; exit 1; }";
+    let text = test(&folder, "echo new >file", check, "").with(1).out;
+
+    let line = text.lines().find(|line| line.starts_with("files")).unwrap();
+    folder.atropos(&line[line.find("replay").unwrap()..]);
+    assert_eq!(folder.read("crashed/n0/data/file"), "");
+}
+
+#[test]
+fn endless_workload_ends_with_the_time_limit() {
+    let run = "while :; do echo a >>file; sync file; done";
+    let err = test(&Folder::new("crash-test"), run, "true", "--for 50ms")
+        .with(2)
+        .err;
+    assert!(err.contains("have not ended within 50ms"), "{err}");
 }
 
 #[test]
@@ -146,7 +210,7 @@ fn failure_without_a_crash_is_a_usage_error() {
             "`run`, which exited with the code 7 without any crash",
         ),
         (
-            "true",
+            "touch a",
             "false",
             "`check`, which exited with the code 1 without any crash",
         ),
@@ -154,6 +218,16 @@ fn failure_without_a_crash_is_a_usage_error() {
             "touch a",
             "test -e a",
             "before `run` had changed or printed anything",
+        ),
+        (
+            "touch /tmp/elsewhere",
+            "true",
+            "has changed no file on the simulated disk",
+        ),
+        (
+            "touch a",
+            "sleep 100",
+            "has not ended within the `ready_timeout` of 60s without any crash",
         ),
     ] {
         let err = test(&Folder::new("crash-test"), run, check, "").with(2).err;
@@ -166,10 +240,10 @@ fn commands_can_name_the_scripts_of_the_current_folder() {
     let folder = Folder::new("crash-test");
     std::fs::create_dir(folder.0.join("tools")).unwrap();
     folder.write("tools/write.sh", "echo new >>file");
-    folder.write("verify.sh", "grep -q old file");
+    folder.write("my check.sh", "grep -q old file");
 
     let run = "x=ab; [ ${#x} = 2 ] && sh ./tools/write.sh";
-    test(&folder, run, "sh verify.sh", "").with(0);
+    test(&folder, run, "sh 'my check.sh'", "").with(0);
     assert!(
         folder
             .read("results/crash-test.toml")

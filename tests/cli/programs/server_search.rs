@@ -405,7 +405,7 @@ fn explanation_names_the_missing_sync_and_the_unusual_lines() {
         .with(1)
         .unwrapped();
     assert!(
-        text.contains("lacked an `fsync` of the file; it never had one"),
+        text.contains("lacked an `fsync` of the file; none had ended before"),
         "{text}"
     );
 

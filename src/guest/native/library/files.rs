@@ -108,7 +108,7 @@ fn report_write(
     };
 
     process.node.spare_pages = rest;
-    process.give_notice(request);
+    process.give_notice_of_change(request);
     Ok(bytes.len())
 }
 

@@ -120,7 +120,7 @@ pub(crate) fn change(kind: Change, places: &[&Place], execute: impl FnOnce() -> 
         entries: before.map_or_else(|| [read(0)].into(), |entries| swap_entries(entries, kind)),
         is_new_file: kind == Change::Create,
     };
-    with(|process| process.give_notice(request));
+    with(|process| process.give_notice_of_change(request));
     Ok(result)
 }
 

@@ -153,6 +153,17 @@ impl Process {
         self.append_notice(request.into());
     }
 
+    /// The change cannot fail.
+    pub(crate) fn give_notice_of_change(
+        &mut self,
+        request: impl TypedRequest<Group = FileRequest>,
+    ) {
+        match self.node.is_transcribed {
+            true => drop(self.request(request)),
+            false => self.give_notice(request),
+        }
+    }
+
     pub(crate) fn give_notice_for_socket(&mut self, socket: SocketId, request: SocketRequest) {
         self.append_notice(Request::Socket { socket, request });
     }
@@ -195,6 +206,7 @@ impl Process {
         self.node.has_failed_syncs = news.has_failed_syncs;
         self.node.next_stop = news.next_stop;
         self.node.spare_pages = news.spare_pages;
+        self.node.is_transcribed = news.is_transcribed;
 
         self.node.watched_events = news.watched_events;
         if self.node.has_watches() {

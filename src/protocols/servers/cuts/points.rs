@@ -222,10 +222,10 @@ impl ServerNode {
         if let Some(recording) = &mut cuts.recording
             && (is_open || survivors.is_some())
         {
-            let mut own = machine.borrow_mut();
-            let host = own.host.as_mut().expect("the host runs");
-            let wants_copy =
-                recording.add_point((number, depth), host, is_at_sync, survivors.is_some());
+            let own = machine.borrow();
+            let host = own.host.as_ref().expect("the host runs");
+            let position = (number, depth, deployment.transcript.borrow().kills.len());
+            let wants_copy = recording.add_point(position, host, is_at_sync, survivors.is_some());
             drop(own);
 
             if wants_copy {

@@ -1,7 +1,6 @@
 //! Sorts the points of a run into kinds, keeps copies of the cluster at some, and cuts the history.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use super::points::ClusterCopy;
 use crate::base::{ClientId, Digest, Draw, RandomStream, RandomStreamId, Seed, SimTime};
@@ -28,7 +27,6 @@ pub(in crate::protocols::servers) struct Recording {
     /// copies uses rough kinds, in which these are a mark of their own.
     samples: BTreeMap<u64, Sample>,
     copies: usize,
-    last_changes: u64,
 
     /// Each event with the number of points that cannot have influenced it.
     history: Vec<(usize, Event)>,
@@ -47,8 +45,8 @@ pub(super) struct Point {
     synced: u64,
     /// The hash of the description of each unsynced part, and the time of its first change.
     parts: Vec<(u64, SimTime)>,
-    /// The numbers of the changes of files since the last point, unless their order is unknown.
-    pub(super) changes: Option<Range<u64>>,
+    /// In a crash test, the number of the positions for a kill before it.
+    pub(super) kills: usize,
     pub(super) copy: Option<ClusterCopy>,
 }
 
@@ -115,7 +113,6 @@ impl Recording {
             points: Vec::new(),
             samples: BTreeMap::new(),
             copies: 0,
-            last_changes: 0,
             history: Vec::new(),
             answers: BTreeMap::new(),
             open_operations: BTreeMap::new(),
@@ -173,16 +170,13 @@ impl Recording {
     /// Returns true if the caller must call `keep_copy`.
     pub(super) fn add_point(
         &mut self,
-        (number, depth): (u32, usize),
-        host: &mut Host,
+        (number, depth, kills): (u32, usize, usize),
+        host: &Host,
         is_at_sync: bool,
         is_cut: bool,
     ) -> bool {
         let hash_part = |part: UnsyncedPart| (hash_without_digits(&part.description), part.since);
         let synced = host.name_oldest_sync().filter(|_| is_at_sync);
-
-        let first_change = std::mem::replace(&mut self.last_changes, host.count_changes()) + 1;
-        let changes = first_change..self.last_changes + 1;
 
         let point = Point {
             number,
@@ -194,7 +188,7 @@ impl Recording {
                 .into_iter()
                 .map(hash_part)
                 .collect(),
-            changes: (!host.take_use_of_mappings()).then_some(changes),
+            kills,
             copy: None,
         };
 

@@ -7,7 +7,7 @@ use super::points::ClusterCopy;
 use super::recording::{Past, Recording, Sampling};
 use super::states::StateWalk;
 use crate::base::{Draw, RandomStream, RandomStreamId, Seed, Survivors, TrialCut};
-use crate::faults::{CrashKind, TrialAccount, TrialOrder};
+use crate::faults::{Coverage, CrashKind, TrialAccount, TrialOrder};
 use crate::guest::{DiskStop, ServerConfig, Transcript};
 
 /// The default of `trial_cuts` in a crash test.
@@ -15,7 +15,7 @@ const TRIALS_OF_CRASH_TEST: u64 = 2_000;
 /// One of so many trials interrupts the recovery from an earlier one.
 const TRIALS_PER_SECOND_CUT: u64 = 4;
 /// A failure after a kill is the more severe one. Further kills take turns with the power cuts.
-const FIRST_KILLS: u64 = 200;
+const FIRST_KILLS: u64 = 32;
 
 pub(in crate::protocols::servers) struct Trials {
     order: TrialOrder,
@@ -27,7 +27,8 @@ pub(in crate::protocols::servers) struct Trials {
     random: RandomStream,
 
     groups: BTreeMap<CrashKind, Group>,
-    kills: VecDeque<(Rc<ClusterCopy>, u64)>,
+    /// Each index of a position, with the copy of the next point.
+    kills: VecDeque<(Rc<ClusterCopy>, usize)>,
     /// In a crash test, each tried state with its number of printed lines.
     seen: BTreeSet<(u64, usize)>,
     /// True if some state can never be tried.
@@ -91,7 +92,7 @@ impl Trials {
         let default = is_crash_test.then_some(TRIALS_OF_CRASH_TEST);
         let max_trials = order.max_trials.or(config.trial_cuts).or(default);
 
-        // Its trials are exact, so the first failure will be confirmed.
+        // Only a check that depends on chance can fail a trial and pass the second run.
         if is_crash_test {
             order.max_suspects = 1;
         }
@@ -136,17 +137,22 @@ impl Trials {
         self.account.points = recording.points.len() as u64;
         self.add_points(&mut recording, Source::Run);
 
-        let mut has_tried_all = false;
-        while self.account.suspects.len() < self.order.max_suspects {
+        let coverage = loop {
+            if self.account.suspects.len() == self.order.max_suspects {
+                break Coverage::UntilFailure;
+            }
             let Some((trial, kind)) = self.choose_trial(&recording, transcript) else {
-                has_tried_all = !self.has_gap && self.account.unjudged == 0;
-                break;
+                break self.find_gap(transcript);
             };
+
             if self.account.trials == self.max_trials {
-                break;
+                break Coverage::UntilCount;
+            }
+            if (self.order.listener.as_ref()).is_some_and(|goes_on| !goes_on(&self.account)) {
+                break Coverage::UntilTime;
             }
             let Some((result, events, recovery)) = simulate(&trial) else {
-                break;
+                break Coverage::UntilTime;
             };
 
             self.count_trial(&trial, kind, &result, events);
@@ -154,18 +160,26 @@ impl Trials {
                 let source = Source::Trial(trial.cuts[0], trial.past);
                 self.add_points(&mut recovery, |_| source.clone());
             }
+        };
 
-            if (self.order.listener.as_ref()).is_some_and(|goes_on| !goes_on(&self.account)) {
-                break;
-            }
-        }
-
-        self.account.has_tried_all = self.is_crash_test.then_some(has_tried_all);
+        self.account.coverage = self.is_crash_test.then_some(coverage);
         self.account
+    }
+
+    /// Call this function when no trial is left.
+    fn find_gap(&self, transcript: &Transcript) -> Coverage {
+        if transcript.has_mapping {
+            Coverage::OnlyAtCalls
+        } else if self.has_gap || transcript.has_long_write {
+            Coverage::Sample
+        } else {
+            Coverage::All
+        }
     }
 
     fn add_points(&mut self, recording: &mut Recording, find_source: impl Fn(usize) -> Source) {
         let kinds = recording.list_kinds();
+        let mut earlier_kills = 0;
 
         for (index, (kind, point)) in kinds.into_iter().zip(&mut recording.points).enumerate() {
             self.account.passed_kinds.insert(kind.hash());
@@ -179,6 +193,7 @@ impl Trials {
             });
             group.points += 1;
 
+            let kills = std::mem::replace(&mut earlier_kills, point.kills)..point.kills;
             let Some(copy) = point.copy.take().map(Rc::new) else {
                 self.has_gap = true;
                 continue;
@@ -195,12 +210,8 @@ impl Trials {
             }
 
             if self.is_crash_test {
-                self.has_gap |= point.changes.is_none();
-
-                let mut changes = copy.read_disk().list_changes();
-                changes.retain(|one| point.changes.as_ref().is_some_and(|new| new.contains(one)));
                 self.kills
-                    .extend(changes.into_iter().map(|one| (Rc::clone(&copy), one)));
+                    .extend(kills.map(|index| (Rc::clone(&copy), index)));
             }
         }
     }
@@ -242,7 +253,8 @@ impl Trials {
     }
 
     fn choose_kill(&mut self, transcript: &Transcript) -> Option<Trial> {
-        let (copy, change) = self.kills.pop_front()?;
+        let (copy, index) = self.kills.pop_front()?;
+        let kill = &transcript.kills[index];
         let past = Past {
             history: Vec::new(),
             progress: copy.progress.clone(),
@@ -250,11 +262,11 @@ impl Trials {
 
         Some(Trial {
             cuts: vec![TrialCut::Kill {
-                change: change.try_into().ok()?,
+                position: (index + 1).try_into().ok()?,
             }],
-            stop: DiskStop::KillBefore(change),
+            stop: DiskStop::kill_at(kill),
             past: Rc::new(past),
-            lines: transcript.count_lines_before(change),
+            lines: kill.lines,
             sampling: None,
             copy,
         })

@@ -115,6 +115,7 @@ fn check_crash_test(
             ("processes", "a crash test has only `run` and `check`")
         }
         _ if !config.form.is_empty() => ("form", "a crash test forms no cluster: use `prepare`"),
+        _ if config.trial_cuts == Some(0) => ("trial_cuts", "a crash test needs at least 1"),
         _ if config.client.is_some() => ("client", "a crash test has no clients"),
         _ if around.nodes.is_some_and(|nodes| nodes != 1) => {
             ("run", "a crash test needs `nodes = 1`")
@@ -256,10 +257,7 @@ fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Eff
         ["only_kills"],
     );
 
-    let has_cuts = config.run.is_some()
-        || effects.scenario().swarm.is_some()
-        || config.trial_cuts.is_some_and(|count| count > 0)
-        || !effects.scenario().forked_seed().list_cuts().is_empty();
+    let has_cuts = effects.scenario().has_trial_cuts() || effects.scenario().swarm.is_some();
     effects.require(
         config.await_ready || has_cuts || !config.form.is_empty() || !config.prepare.is_empty(),
         "nothing precedes the run: set `await_ready`",

@@ -61,7 +61,7 @@ pub(super) fn run_with_cuts(
             None => take_hosts(&deployment),
         },
         is_crash_test: config.run.is_some(),
-        judges_recovery: config.run.is_some() || has_working_clients(&outcome),
+        judges_recovery: has_working_clients(&outcome),
         seed,
     };
     recovery.scenario.forgive_trial_cut();
@@ -226,7 +226,6 @@ impl Recovery<'_> {
 
     fn judge(&self, outcome: &Outcome) -> TrialResult {
         let report = outcome.program.as_ref();
-        let is_refused = report.is_some_and(|report| report.refusal.is_some());
         let has_read = report.is_some_and(|report| !report.clients.finally_read.is_empty());
 
         let is_silent = outcome
@@ -236,8 +235,8 @@ impl Recovery<'_> {
             return TrialResult::NotJudged;
         }
 
-        // Only the second run can tell the user why a check cannot run.
-        if outcome.violation().is_some() || (is_refused && self.is_crash_test) {
+        // Only the second run can tell the user why a check has no result.
+        if outcome.violation().is_some() || (self.is_crash_test && is_cut_short(outcome)) {
             TrialResult::Failed(outcome.name_failure().unwrap_or_default())
         } else if is_cut_short(outcome) || !has_read {
             TrialResult::NotJudged
