@@ -83,7 +83,8 @@ pub(crate) use loose_json::LooseObject;
 pub(crate) use program::{Program, check_environment};
 pub(crate) use repetition::repeat_with_other_processes;
 pub(crate) use servers::{
-    BLOCK_CLIENTS, CommandLine, KILL_CHILD, ServerConfig, Tolerance, name_in_program_folder,
+    BLOCK_CLIENTS, CommandLine, KILL_CHILD, SILENCE_CLIENTS, ServerConfig, Tolerance,
+    name_in_program_folder,
 };
 pub(crate) use used_files::UsedFiles;
 #[cfg(feature = "wasm")]

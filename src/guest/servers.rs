@@ -13,6 +13,7 @@ use crate::base::{Address, SimDuration};
 // The built-in commands that the search uses by name.
 pub(crate) const BLOCK_CLIENTS: &str = "block-clients";
 pub(crate) const KILL_CHILD: &str = "kill-child";
+pub(crate) const SILENCE_CLIENTS: &str = "silence-clients";
 
 settings! {
     /// The processes of a host, and the program of the clients.

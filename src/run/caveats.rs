@@ -47,6 +47,7 @@ pub(super) enum CaveatKind {
     FaultCutShort,
     IgnoredValueSize,
     UnreachedCut,
+    UnsupportedFeature,
 }
 
 impl Caveats {
@@ -72,7 +73,9 @@ impl Caveats {
             }
         }
 
+        // The client of real servers says itself whether it pads values.
         if is_complete
+            && scenario.servers().is_none()
             && ValueSize::is_ignored()
             && let Some(origin) = scenario.origin_of_clients()
         {

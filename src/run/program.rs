@@ -352,6 +352,13 @@ impl ProgramReport {
             warnings.push((CaveatKind::StrayOutput, text));
         }
 
+        for feature in &servers.unsupported_features {
+            let text = format!(
+                "`{feature}` had no effect: the client program has not named it in `supports`"
+            );
+            warnings.push((CaveatKind::UnsupportedFeature, text));
+        }
+
         if let Some(marked) = &self.clients.warnings {
             let first = &marked.example;
             let count = pluralize(marked.count, "operation", "operations");

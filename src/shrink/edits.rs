@@ -9,7 +9,7 @@ use crate::base::{
     ClientId, Draw, Latency, NodeId, RandomStream, RandomStreamId, Seed, SimDuration, SimTime,
 };
 use crate::scenario::{Scenario, SectionSettings};
-use crate::workload::Mix;
+use crate::workload::{ClientFeature, Mix};
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Edit {
@@ -556,7 +556,7 @@ pub(super) fn list_workload_edits(case: &Case) -> Vec<Edit> {
     }
 
     let clients = &case.scenario.clients;
-    let mut edits = Vec::new();
+    let mut edits = list_feature_edits(case);
     let mut add_edit = |key, value| {
         let header = "[clients]";
         edits.push(Edit::Setting { header, key, value });
@@ -615,6 +615,33 @@ pub(super) fn list_workload_edits(case: &Case) -> Vec<Edit> {
         add_edit("until", SettingValue::Duration(round_up(earlier, 2)));
     }
 
+    edits
+}
+
+/// A failure of real servers that remains without a feature of the client needs no such client.
+fn list_feature_edits(case: &Case) -> Vec<Edit> {
+    let mut edits = Vec::new();
+    if case.scenario.servers().is_none() {
+        return edits;
+    }
+
+    for (table, SectionSettings { settings, .. }) in case.draft.tables.iter().enumerate() {
+        for (key, value) in settings.iter() {
+            let smaller = match (ClientFeature::from_name(key), value) {
+                (None, _) => continue,
+                (_, SettingValue::Count(count @ 100..)) => vec![count / 16, count / 4, count / 2],
+                (_, SettingValue::Count(3..)) => vec![2],
+                _ => Vec::new(),
+            };
+
+            let values = smaller.into_iter().map(SettingValue::Count).map(Some);
+            edits.extend([None].into_iter().chain(values).map(|value| Edit::Key {
+                table,
+                key,
+                value,
+            }));
+        }
+    }
     edits
 }
 

@@ -162,7 +162,8 @@ settings! {
     pub(crate) struct ValueSettings {
         /// Size of each value in requests, responses, messages and snapshots. It costs time only on
         /// links with a `bandwidth`. Raft, Multi-Paxos, EPaxos, ABD and primary/secondary
-        /// replication count it; with a protocol that does not, a run warns. The default is 8.
+        /// replication count it; with a protocol that does not, a run warns. The client of real servers
+        /// pads its values to this size, if it supports that. The default is 8.
         pub(crate) value_bytes: u32 = const { INTEGER_BYTES }, KeyKind::count(8..=1_048_576, "bytes");
     }
     pub(crate) fn from_settings(settings: &Settings) -> Self;

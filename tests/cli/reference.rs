@@ -657,7 +657,7 @@ fn completions_and_man_pages_cover_all_commands() {
         "{script}"
     );
     assert!(
-        script.contains(" kafka total-queue watch test lin-kv "),
+        script.contains(" kafka total-queue watch test map lin-kv "),
         "{script}"
     );
     assert!(run_rejected(&folder, "man runn").contains("did you mean `run`?"));

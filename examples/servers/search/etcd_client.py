@@ -1,31 +1,37 @@
 #!/usr/bin/python3 -S
-"""Keeps registers or a set in etcd, or watches one key, through its JSON gateway."""
+"""Keeps registers, a set or a map in etcd, or watches one key, through its JSON gateway."""
 
 import base64
 import json
+from collections.abc import Iterator
+from contextlib import closing
 from http.client import HTTPConnection
 from typing import Any
 
-from atropos_client import report_leader, serve
+from atropos_client import pad, report_leader, serve, unpad
 
 Message = dict[str, Any]
 
 WATCHED_KEY = -1
 ALL_KEYS = {"key": "AA==", "range_end": "AA=="}
 
+REQUEST_SECONDS = 1.5
+# A stream outlasts an outage of its member, but must notice a host that has lost its power.
+STREAM_SECONDS = 10
 
-def encode(value: int) -> str:
+
+def encode(value: int | str) -> str:
     return base64.b64encode(str(value).encode()).decode()
 
 
-def decode(pair: Message) -> int:
-    return int(base64.b64decode(pair["value"]))
+def decode(pair: Message) -> Any:
+    return unpad(base64.b64decode(pair.get("value", "")))
 
 
 class Client:
     def __init__(self, host: str) -> None:
         self.host = host
-        self.connection = HTTPConnection(host, 2379, timeout=1.5)
+        self.connection = HTTPConnection(host, 2379, timeout=REQUEST_SECONDS)
         self.term = 0
         self.read(WATCHED_KEY)
 
@@ -37,21 +43,28 @@ class Client:
             raise OSError(reply)
         return reply
 
-    def read(self, key: int | None = None) -> int | list[int] | None:
+    def read(self, key: int | None = None) -> Any:
         if key is None:
-            return [decode(pair) for pair in self.post("kv/range", ALL_KEYS).get("kvs", [])]
+            return list(self.scan().values())
 
         reply = self.post("kv/range", {"key": encode(key)})
         self.follow_term(int(reply["header"]["raft_term"]))
         return decode(reply["kvs"][0]) if "kvs" in reply else None
 
+    def scan(self) -> dict[bytes, Any]:
+        pairs = self.post("kv/range", ALL_KEYS).get("kvs", [])
+        return {base64.b64decode(pair["key"]): decode(pair) for pair in pairs}
+
     def write(self, key: int, value: int) -> int:
-        reply = self.post("kv/put", {"key": encode(key), "value": encode(value)})
+        reply = self.post("kv/put", {"key": encode(key), "value": encode(pad(value))})
         return int(reply["header"]["revision"])
 
+    def delete(self, key: int) -> None:
+        self.post("kv/deleterange", {"key": encode(key)})
+
     def cas(self, key: int, old: int, new: int) -> bool:
-        condition = {"key": encode(key), "target": "VALUE", "value": encode(old)}
-        change = {"requestPut": {"key": encode(key), "value": encode(new)}}
+        condition = {"key": encode(key), "target": "VALUE", "value": encode(pad(old))}
+        change = {"requestPut": {"key": encode(key), "value": encode(pad(new))}}
         return "succeeded" in self.post("kv/txn", {"compare": [condition], "success": [change]})
 
     def add(self, element: int) -> None:
@@ -60,21 +73,25 @@ class Client:
     def put(self, value: int) -> int:
         return self.write(WATCHED_KEY, value)
 
-    def watch(self, after: int) -> list[list[int]]:
+    def watch(self, after: int) -> list[list[Any]]:
         """A linearizable read says whether a change is due, so a slow watch does not look empty."""
         pairs = self.post("kv/range", {"key": encode(WATCHED_KEY)}).get("kvs", [])
         if not pairs or int(pairs[0]["mod_revision"]) <= after:
             return []
+        return next(self.watch_batches(after, REQUEST_SECONDS))
 
-        stream = HTTPConnection(self.host, 2379, timeout=1.5)
+    def stream(self, after: int) -> Iterator[list[Any]]:
+        for events in self.watch_batches(after, STREAM_SECONDS):
+            yield from events
+
+    def watch_batches(self, after: int, timeout: float) -> Iterator[list[list[Any]]]:
         request = {"create_request": {"key": encode(WATCHED_KEY), "start_revision": after + 1}}
-        stream.request("POST", "/v3/watch", json.dumps(request).encode())
 
-        with stream.getresponse() as response:
-            for line in response:
+        with closing(HTTPConnection(self.host, 2379, timeout=timeout)) as connection:
+            connection.request("POST", "/v3/watch", json.dumps(request).encode())
+            for line in connection.getresponse():
                 if events := json.loads(line)["result"].get("events"):
-                    stream.close()
-                    return [[int(one["kv"]["mod_revision"]), decode(one["kv"])] for one in events]
+                    yield [[int(one["kv"]["mod_revision"]), decode(one["kv"])] for one in events]
         raise OSError("the watch has ended")
 
     def follow_term(self, term: int) -> None:
@@ -88,4 +105,4 @@ class Client:
                 report_leader(member["name"], int(status["raftTerm"]))
 
 
-serve(Client)
+serve(Client, supports=["value_bytes", "requests_in_flight", "open_streams"])

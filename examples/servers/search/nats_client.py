@@ -5,9 +5,7 @@ import asyncio
 from typing import Any
 
 import nats
-from atropos_client import Refused, report_leader, serve
-
-wait = asyncio.new_event_loop().run_until_complete
+from atropos_client import Refused, are_values_padded, pad, report_leader, serve, unpad
 
 
 async def give_up(error: Exception) -> None:
@@ -17,24 +15,34 @@ async def give_up(error: Exception) -> None:
 class Client:
     has_stream = False
 
-    def __init__(self, host: str) -> None:
-        options: Any = {"allow_reconnect": False, "connect_timeout": 1, "error_cb": give_up}
-        self.jetstream = wait(nats.connect(host, **options)).jetstream(timeout=1.5)
+    def __init__(self, jetstream: Any) -> None:
+        self.jetstream = jetstream
 
-        if not Client.has_stream:
-            wait(self.jetstream.add_stream(name="set", subjects=["set.*"], num_replicas=3))
-            Client.has_stream = True
+    async def add(self, element: int) -> None:
+        await self.jetstream.publish(f"set.{element}", pad(element).encode())
 
-    def add(self, element: int) -> None:
-        wait(self.jetstream.publish(f"set.{element}"))
-
-    def read(self) -> list[int]:
-        stream: Any = wait(self.jetstream.stream_info("set", subjects_filter="set.*"))
+    async def read(self) -> list[Any]:
+        stream = await self.jetstream.stream_info("set", subjects_filter="set.*")
         if not stream.cluster.leader:
             raise Refused("the stream has no leader")
 
         report_leader(stream.cluster.leader)
-        return [int(name.removeprefix("set.")) for name in stream.state.subjects or {}]
+        subjects = stream.state.subjects or {}
+        if not are_values_padded():
+            return [int(name.removeprefix("set.")) for name in subjects]
+
+        requests = [self.jetstream.get_last_msg("set", name) for name in subjects]
+        return [unpad(message.data or b"") for message in await asyncio.gather(*requests)]
 
 
-serve(Client)
+async def connect(host: str) -> Client:
+    options: Any = {"allow_reconnect": False, "connect_timeout": 1, "error_cb": give_up}
+    jetstream = (await nats.connect(host, **options)).jetstream(timeout=1.5)
+
+    if not Client.has_stream:
+        await jetstream.add_stream(name="set", subjects=["set.*"], num_replicas=3)
+        Client.has_stream = True
+    return Client(jetstream)
+
+
+serve(connect, supports=["value_bytes", "requests_in_flight"])

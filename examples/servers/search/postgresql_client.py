@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Keeps lists, a set or accounts in tables of PostgreSQL, at the level SERIALIZABLE."""
+"""Keeps lists, a set, a map or accounts in tables of PostgreSQL, at the level SERIALIZABLE."""
 
 import sys
 from collections.abc import Iterator
@@ -10,12 +10,15 @@ from typing import Any
 sys.modules["ssl"] = None  # type: ignore[assignment]
 
 import psycopg2
-from atropos_client import Aborted, serve
+from atropos_client import Aborted, are_values_padded, pad, serve, unpad
 
 APPEND = """INSERT INTO lists VALUES (%s, ARRAY[%s])
     ON CONFLICT (key) DO UPDATE SET elements = lists.elements || excluded.elements"""
 DEPOSIT = """INSERT INTO accounts VALUES (%s, %s)
     ON CONFLICT (account) DO UPDATE SET balance = accounts.balance + excluded.balance"""
+
+WRITE = """INSERT INTO entries VALUES (%s, %s)
+    ON CONFLICT (key) DO UPDATE SET value = excluded.value"""
 
 
 class Client:
@@ -43,7 +46,23 @@ class Client:
                     step[2] = (cursor.fetchone() or [[]])[0]
         return steps
 
+    def write(self, key: int, value: int) -> None:
+        with self.transaction() as cursor:
+            cursor.execute(WRITE, [key, pad(value)])
+
+    def delete(self, key: int) -> None:
+        with self.transaction() as cursor:
+            cursor.execute("DELETE FROM entries WHERE key = %s", [key])
+
+    def scan(self) -> list[tuple[int, Any]]:
+        with self.transaction() as cursor:
+            cursor.execute("SELECT key, value FROM entries")
+            return [(key, unpad(value)) for key, value in cursor]
+
     def add(self, element: int) -> None:
+        if are_values_padded():
+            return self.write(element, element)
+
         with self.transaction() as cursor:
             cursor.execute("INSERT INTO members VALUES (%s)", [element])
 
@@ -53,6 +72,9 @@ class Client:
             cursor.execute(DEPOSIT, [target, amount])
 
     def read(self, accounts: int | None = None) -> Any:
+        if are_values_padded() and not accounts:
+            return [element for _, element in self.scan()]
+
         with self.transaction() as cursor:
             if accounts:
                 cursor.execute("SELECT account, balance FROM accounts")
@@ -62,4 +84,4 @@ class Client:
             return [element for (element,) in cursor]
 
 
-serve(Client)
+serve(Client, supports=["value_bytes", "requests_in_flight"])

@@ -1,14 +1,18 @@
 #!/usr/bin/python3
-"""Keeps a set in Redis. An operation succeeds when Redis has promised that its data is durable."""
+"""Keeps a set or a map in Redis. A change succeeds when Redis has promised that it is durable."""
 
 import time
 from typing import Any
 
 import redis
-from atropos_client import serve
+from atropos_client import pad, serve, unpad
 
 # With `everysec`, the manual allows the loss of one second, or of two if a sync is slow.
 MAX_UNSYNCED_SECONDS = 2
+
+
+def order_by_digits(member: bytes) -> tuple[int, bytes]:
+    return len(member), member
 
 
 class Client:
@@ -18,11 +22,24 @@ class Client:
         self.has_waitaof = self.server.info()["redis_version"] >= "7.2"
 
     def add(self, element: int) -> None:
-        self.server.sadd("set", element)
+        self.server.sadd("set", pad(element))
         self.await_promise()
 
-    def read(self) -> list[int]:
-        return sorted(map(int, self.server.smembers("set")))
+    def read(self) -> list[Any]:
+        return [unpad(one) for one in sorted(self.server.smembers("set"), key=order_by_digits)]
+
+    def write(self, key: int, value: int) -> None:
+        self.server.hset("map", key, pad(value))
+        self.await_promise()
+
+    def delete(self, key: int) -> None:
+        # A promise covers only the writes up to the last one of this connection.
+        if not self.server.hdel("map", key):
+            self.server.incr("idle-deletes")
+        self.await_promise()
+
+    def scan(self) -> dict[bytes, Any]:
+        return {key: unpad(value) for key, value in self.server.hgetall("map").items()}
 
     def await_promise(self) -> None:
         if self.syncs_always:
@@ -42,4 +59,4 @@ class Client:
             time.sleep(0.05)
 
 
-serve(Client)
+serve(Client, supports=["value_bytes", "requests_in_flight"])

@@ -3,7 +3,7 @@
 
 from typing import Any
 
-from atropos_client import serve
+from atropos_client import are_values_padded, pad, serve, unpad
 from kazoo.client import KazooClient
 
 
@@ -13,12 +13,18 @@ class Client:
         self.zookeeper.start(timeout=1)
 
     def add(self, element: int) -> None:
-        self.zookeeper.create_async(f"/{element}").get(timeout=1.5)
+        data = pad(element).encode() if are_values_padded() else b""
+        self.zookeeper.create_async(f"/{element}", data).get(timeout=1.5)
 
-    def read(self) -> list[int]:
+    def read(self) -> list[Any]:
         self.zookeeper.sync_async("/").get(timeout=1.5)
         names = self.zookeeper.get_children_async("/").get(timeout=1.5)
-        return [int(name) for name in names if name.isdigit()]
+        elements = [int(name) for name in names if name.isdigit()]
+        if not are_values_padded():
+            return elements
+
+        replies = [self.zookeeper.get_async(f"/{element}") for element in elements]
+        return [unpad(reply.get(timeout=1.5)[0] or b"") for reply in replies]
 
 
-serve(Client)
+serve(Client, supports=["value_bytes", "requests_in_flight"])

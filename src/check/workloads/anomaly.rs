@@ -99,15 +99,29 @@ impl AnomalyKind {
         doc: "A put has a lower revision than one that a client knew before the put began.",
         is_eventual: false,
     };
+    pub(crate) const LOST_OVERWRITE: AnomalyKind = AnomalyKind {
+        rank: Self::STALE_REVISION.rank + 1,
+        name: "lost-overwrite",
+        doc: "A final read has a value that a known write has replaced.",
+        is_eventual: true,
+    };
+    pub(crate) const RESURRECTED: AnomalyKind = AnomalyKind {
+        rank: Self::LOST_OVERWRITE.rank + 1,
+        name: "resurrected",
+        doc: "A final read has a value that an acknowledged delete has removed.",
+        is_eventual: true,
+    };
 
     /// The kinds that [`WorkloadAnomaly`] lacks.
-    pub(crate) const FURTHER: [AnomalyKind; 6] = [
+    pub(crate) const FURTHER: [AnomalyKind; 8] = [
         Self::GARBAGE_READ,
         Self::FAILED_TEST,
         Self::INCONSISTENT_REVISIONS,
         Self::UNORDERED_EVENTS,
         Self::SKIPPED_EVENT,
         Self::STALE_REVISION,
+        Self::LOST_OVERWRITE,
+        Self::RESURRECTED,
     ];
 }
 

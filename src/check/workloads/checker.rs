@@ -1,7 +1,7 @@
 //! Declares each workload that has a check of its own.
 
 use super::{
-    FINAL_READ, WorkloadModel, WorkloadReport, counter, echo, exit_codes, kafka, queue, set,
+    FINAL_READ, WorkloadModel, WorkloadReport, counter, echo, exit_codes, kafka, map, queue, set,
     unique_ids, watch,
 };
 use crate::check::{ReadEvidence, SearchLimits, Verdict};
@@ -163,11 +163,23 @@ const TEST: WorkloadChecker = WorkloadChecker {
     check: |_, operations, _, _| Ok(exit_codes::check(operations)),
 };
 
+const MAP: WorkloadChecker = WorkloadChecker {
+    name: "map",
+    doc: "In the end, each key has its last known write, or is absent after its last known delete.",
+    operations: &["write", "delete", "read", FINAL_READ],
+    reads: &["read", FINAL_READ],
+    needs_final_reads: true,
+    algorithm: "order of changes",
+    has_search: false,
+    bytes_per_operation: 600,
+    check: |history, operations, _, _| map::check(history, operations),
+};
+
 impl WorkloadChecker {
     /// Begins with the variants of [`WorkloadModel`], in their order. That enum is public and
     /// exhaustive, so a further workload has only an entry here.
     pub(crate) const ALL: &[WorkloadChecker] = &[
-        ECHO, UNIQUE_IDS, BROADCAST, G_SET, G_COUNTER, PN_COUNTER, KAFKA, QUEUE, WATCH, TEST,
+        ECHO, UNIQUE_IDS, BROADCAST, G_SET, G_COUNTER, PN_COUNTER, KAFKA, QUEUE, WATCH, TEST, MAP,
     ];
 
     pub(crate) fn from_name(name: &str) -> Option<&'static Self> {

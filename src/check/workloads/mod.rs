@@ -13,6 +13,7 @@ mod echo;
 mod exit_codes;
 mod findings;
 mod kafka;
+mod map;
 mod queue;
 mod set;
 #[cfg(test)]

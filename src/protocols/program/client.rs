@@ -2,6 +2,7 @@
 //! operation of the workload.
 
 mod after_cut;
+mod features;
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -54,6 +55,11 @@ pub(in crate::protocols) struct ClientPool {
     /// A real server that still recovers refuses a read at once. Its clients then go on for as long as
     /// their attempts could have taken.
     pub(in crate::protocols) awaits_recovery: bool,
+    /// The number of sessions in each client. Each session is a [`MaelstromClient`].
+    sessions: u32,
+    has_open_streams: bool,
+    /// For each node, the time before which its clients start no operation of the workload.
+    silent_until: Vec<SimTime>,
 
     generator: Generator,
     /// In `kafka`, the highest offset of each key that a node has acknowledged.
@@ -80,6 +86,8 @@ enum Pace {
 pub(in crate::protocols) struct MaelstromClient {
     pub(in crate::protocols) cluster: Rc<Cluster>,
     pool: Rc<RefCell<ClientPool>>,
+    /// Only the first session of a client has its stream, and makes its final reads.
+    session: u32,
     /// The process of the history, which changes after each unknown outcome.
     process: u64,
     last_request: RequestId,
@@ -89,6 +97,8 @@ pub(in crate::protocols) struct MaelstromClient {
     /// What the client has yet to ask after a trial cut.
     last_operations: VecDeque<Operation>,
     consumer: Consumer,
+    /// True from the first `receive` until the one that precedes the final reads.
+    has_stream: bool,
 }
 
 struct Pending {
@@ -135,6 +145,9 @@ impl ClientPool {
             end_of_workload,
             final_reads: recovery_start + config.recovery,
             awaits_recovery: false,
+            sessions: 1,
+            has_open_streams: false,
+            silent_until: vec![SimTime::ZERO; nodes as usize],
             generator: Generator::new(config, nodes, clients.clients, clients.keys),
             acknowledged: Offsets::new(),
             finished_clients: 0,
@@ -169,7 +182,7 @@ impl ClientPool {
 
     fn draw_start(&mut self, now: SimTime, draws: &mut impl Draw) -> SimTime {
         match &mut self.pace {
-            Pace::Think(think) => now + think.sample(draws),
+            Pace::Think(think) => now + think.sample(draws) * u64::from(self.sessions),
             Pace::Shared { max_gap, next } => {
                 let start = now.max(*next);
                 *next = start + SimDuration::from_ns(draws.between(0, *max_gap));
@@ -244,7 +257,11 @@ impl Client<ProgramNode> for MaelstromClient {
             return self.start_after_cut(ctx);
         }
 
-        self.process = ctx.id().0.into();
+        let mut pool = self.pool.borrow_mut();
+        self.process = u64::from(ctx.id().0 + self.session * pool.clients);
+        pool.last_process = pool.last_process.max(self.process);
+        drop(pool);
+
         self.begin_after_setup(ctx);
     }
 
@@ -284,12 +301,11 @@ impl Client<ProgramNode> for MaelstromClient {
 
         match self.phase {
             Phase::Setup => self.begin_after_setup(ctx),
+            Phase::Workload if self.find_end_of_silence(ctx) > ctx.now() => {
+                self.plan_next_operation(ctx);
+            }
             Phase::Workload => {
-                let client = ctx.id();
-                let mut pool = self.pool.borrow_mut();
-                let operation = pool.generator.draw_operation(client, &mut ctx.workload());
-                drop(pool);
-
+                let operation = self.draw_operation(ctx);
                 self.invoke(operation, ctx);
             }
             Phase::Recovery => self.start_final_reads(ctx),
@@ -303,6 +319,7 @@ impl MaelstromClient {
         MaelstromClient {
             cluster,
             pool,
+            session: 0,
             process: 0,
             last_request: RequestId(0),
             pending: None,
@@ -310,6 +327,7 @@ impl MaelstromClient {
             final_reads: 0,
             last_operations: VecDeque::new(),
             consumer: Consumer::default(),
+            has_stream: false,
         }
     }
 
@@ -324,11 +342,15 @@ impl MaelstromClient {
 
     fn plan_next_operation(&mut self, ctx: &mut Context) {
         let now = ctx.now();
+        let earliest = now.max(self.find_end_of_silence(ctx));
         let mut pool = self.pool.borrow_mut();
 
-        let start = pool.draw_start(now, &mut ctx.workload());
+        let start = pool.draw_start(earliest, &mut ctx.workload());
         if start < pool.end_of_workload {
             ctx.set_timer(NEXT_OPERATION, start.since(now));
+            return;
+        }
+        if self.session > 0 {
             return;
         }
 
@@ -351,7 +373,10 @@ impl MaelstromClient {
                 self.seek_to_beginning(ctx);
                 self.invoke(Operation::Poll, ctx);
             }
-            _ if workload.has_final_reads() => self.invoke_final_read(ctx),
+            _ if workload.has_final_reads() => match self.take_last_receive(ctx) {
+                Some(receive) => self.invoke(receive, ctx),
+                None => self.invoke_final_read(ctx),
+            },
             _ => self.invoke_last_operation(ctx),
         }
     }
@@ -502,7 +527,10 @@ impl MaelstromClient {
         let mut has_progress = false;
         match (&pending.operation, answer.find_result()) {
             (Operation::Drain, Some(element)) => has_progress = !element.is_nil(),
-            (Operation::Watch(_) | Operation::FinalWatch(_), Some(events)) => {
+            (
+                Operation::Watch(_) | Operation::Receive(_) | Operation::FinalWatch(_),
+                Some(events),
+            ) => {
                 let generator = &mut self.pool.borrow_mut().generator;
                 has_progress = generator.watchers[ctx.id().index()].advance(events);
             }
@@ -552,13 +580,13 @@ impl MaelstromClient {
 
         if kind == Kind::Info {
             pool.generator.count_unknown_outcome(operation);
-            self.process += u64::from(pool.clients);
+            self.process += u64::from(pool.clients * pool.sessions);
             pool.last_process = pool.last_process.max(self.process);
             self.consumer = Consumer::default();
         }
 
         let is_final = self.phase == Phase::FinalReads;
-        if is_final && kind == Kind::Ok {
+        if is_final && kind == Kind::Ok && !matches!(operation, Operation::Receive(_)) {
             let node = pool.find_node_of(ctx.id());
             pool.account.finally_read.insert(node);
         }
@@ -573,7 +601,8 @@ impl MaelstromClient {
             Operation::FinalWatch(_) => {
                 self.continue_final_watches(kind == Kind::Ok, has_progress, ctx);
             }
-            Operation::FinalRead | Operation::Drain => {
+            Operation::Receive(_) if is_final => self.invoke_final_read(ctx),
+            Operation::FinalRead | Operation::FinalScan | Operation::Drain => {
                 self.repeat_final_read(kind == Kind::Ok, has_progress, ctx);
             }
             _ if is_final => self.continue_final_polls(has_progress, ctx),

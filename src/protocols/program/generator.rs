@@ -62,7 +62,18 @@ pub(super) enum Operation {
     /// Each has the revision after which it begins.
     Watch(i64),
     FinalWatch(i64),
+    /// A watch that takes its events from the open stream of the client.
+    Receive(i64),
     RunTest,
+    /// Writes a key of `map`.
+    Store {
+        key: i64,
+        value: i64,
+    },
+    Delete(i64),
+    /// Reads all keys of `map`.
+    Scan,
+    FinalScan,
 }
 
 /// `value` is `None` in a read.
@@ -80,9 +91,10 @@ impl Operation {
             Operation::Generate => Function::parse("generate"),
             Operation::Broadcast(_) => Function::parse("broadcast"),
             Operation::AddElement(_) | Operation::AddDelta(_) => Function::Add,
-            Operation::Read | Operation::ReadKey(_) => Function::Read,
-            Operation::FinalRead => Function::parse(FINAL_READ),
-            Operation::Write { .. } => Function::Write,
+            Operation::Read | Operation::ReadKey(_) | Operation::Scan => Function::Read,
+            Operation::FinalRead | Operation::FinalScan => Function::parse(FINAL_READ),
+            Operation::Write { .. } | Operation::Store { .. } => Function::Write,
+            Operation::Delete(_) => Function::parse("delete"),
             Operation::Cas { .. } => Function::Cas,
             Operation::Send { .. } => Function::parse("send"),
             Operation::Poll => Function::parse("poll"),
@@ -94,7 +106,7 @@ impl Operation {
             Operation::Dequeue => Function::parse("dequeue"),
             Operation::Drain => Function::parse("drain"),
             Operation::Put(_) => Function::parse("put"),
-            Operation::Watch(_) => Function::parse("watch"),
+            Operation::Watch(_) | Operation::Receive(_) => Function::parse("watch"),
             Operation::FinalWatch(_) => Function::parse("final-watch"),
             Operation::RunTest => Function::parse("test"),
         }
@@ -122,6 +134,8 @@ impl Operation {
             | Operation::Put(value)
             | Operation::Watch(value)
             | Operation::FinalWatch(value)
+            | Operation::Receive(value)
+            | Operation::Delete(value)
             | Operation::Write { value, .. } => Value::Int(*value),
             Operation::Generate
             | Operation::Read
@@ -130,6 +144,8 @@ impl Operation {
             | Operation::Dequeue
             | Operation::Drain
             | Operation::RunTest
+            | Operation::Scan
+            | Operation::FinalScan
             | Operation::ReadKey(_) => Value::Nil,
             Operation::Transfer { from, to, amount } => {
                 let fields = [("from", from), ("to", to), ("amount", amount)];
@@ -137,6 +153,9 @@ impl Operation {
                 Value::Map(Map::new(fields.into()).expect("the names differ"))
             }
             Operation::Cas { from, to, .. } => Value::new_pair(Value::Int(*from), Value::Int(*to)),
+            Operation::Store { key, value } => {
+                Value::new_pair(Value::Int(*key), Value::Int(*value))
+            }
             Operation::Send { key, message } => wrap(vec![
                 "send".into(),
                 key.as_str().into(),
@@ -164,7 +183,9 @@ impl Operation {
             Operation::AddDelta(delta) => ("add", json!({ "delta": delta })),
             Operation::Read | Operation::FinalRead => ("read", json!({})),
             Operation::ReadKey(key) => ("read", json!({ "key": key })),
-            Operation::Write { key, value } => ("write", json!({ "key": key, "value": value })),
+            Operation::Write { key, value } | Operation::Store { key, value } => {
+                ("write", json!({ "key": key, "value": value }))
+            }
             Operation::Cas { key, from, to } => {
                 ("cas", json!({ "key": key, "from": from, "to": to }))
             }
@@ -188,13 +209,19 @@ impl Operation {
             Operation::Watch(after) | Operation::FinalWatch(after) => {
                 ("watch", json!({ "after": after }))
             }
+            Operation::Receive(after) => ("receive", json!({ "after": after })),
             Operation::RunTest => ("test", json!({})),
+            Operation::Delete(key) => ("delete", json!({ "key": key })),
+            Operation::Scan | Operation::FinalScan => ("scan", json!({})),
         }
     }
 
     /// Such an operation changes nothing, so it fails if its outcome is unknown.
     pub(super) fn is_read(&self) -> bool {
-        use Operation::{Assign, FinalRead, FinalWatch, Poll, Read, ReadAccounts, ReadKey, Watch};
+        use Operation::{
+            Assign, FinalRead, FinalScan, FinalWatch, Poll, Read, ReadAccounts, ReadKey, Receive,
+            Scan, Watch,
+        };
         matches!(
             self,
             Read | FinalRead
@@ -204,6 +231,9 @@ impl Operation {
                 | Assign(_)
                 | Watch(_)
                 | FinalWatch(_)
+                | Receive(_)
+                | Scan
+                | FinalScan
         )
     }
 }
@@ -241,6 +271,7 @@ impl Generator {
         let group_size = 2 * nodes;
         let count = match config.workload {
             MaelstromWorkload::LinKv => clients.div_ceil(group_size),
+            MaelstromWorkload::Map => 0,
             _ => keys,
         };
 
@@ -280,7 +311,9 @@ impl Generator {
             Workload::Queue if is_read => Operation::Dequeue,
             Workload::Queue => Operation::Enqueue(self.take_element()),
             Workload::Watch if is_read => Operation::Watch(self.watchers[client.index()].after),
-            Workload::Watch => Operation::Put(self.take_element()),
+            Workload::Watch => self.create_put(),
+            Workload::Map if is_read => Operation::Scan,
+            Workload::Map => self.draw_change_of_map(draws),
             _ if is_read => Operation::Read,
             Workload::Broadcast => Operation::Broadcast(self.take_element()),
             Workload::GSet => Operation::AddElement(self.take_element()),
@@ -294,6 +327,7 @@ impl Generator {
         match self.config.workload {
             MaelstromWorkload::Queue => Operation::Drain,
             MaelstromWorkload::Watch => Operation::FinalWatch(self.watchers[client.index()].after),
+            MaelstromWorkload::Map => Operation::FinalScan,
             _ => Operation::FinalRead,
         }
     }
@@ -327,6 +361,10 @@ impl Generator {
         }
     }
 
+    pub(super) fn create_put(&mut self) -> Operation {
+        Operation::Put(self.take_element())
+    }
+
     pub(super) fn count_unknown_outcome(&mut self, operation: &Operation) {
         let register = operation.register();
         if let Some(active) = self.keys.iter_mut().find(|one| Some(one.key) == register) {
@@ -348,6 +386,29 @@ impl Generator {
             to: to as i64,
             amount: draws.between(1, MAX_TRANSFER) as i64,
         }
+    }
+
+    /// The map grows, so that no later change hides the loss of most earlier ones. A recent key is
+    /// still in the log of a server, and an old one has often reached a snapshot.
+    fn draw_change_of_map(&mut self, draws: &mut impl Draw) -> Operation {
+        let count = self.next_key as u64;
+        let is_new = count == 0 || draws.below(5) < 2;
+
+        let key = if is_new {
+            self.next_key += 1;
+            count
+        } else if draws.below(2) == 0 {
+            count - 1 - u64::from(draws.next_u64().trailing_zeros()) % count
+        } else {
+            draws.below(count)
+        } as i64;
+
+        if !is_new && draws.below(5) < 2 {
+            return Operation::Delete(key);
+        }
+
+        let value = self.take_element();
+        Operation::Store { key, value }
     }
 
     fn take_element(&mut self) -> i64 {

@@ -172,13 +172,14 @@ fn name_result_field(workload: MaelstromWorkload, operation: &Operation) -> Opti
             "messages"
         }
         Operation::Read | Operation::FinalRead | Operation::ReadKey(_) => "value",
+        Operation::Scan | Operation::FinalScan => "value",
         Operation::Send { .. } => "offset",
         Operation::Poll => "msgs",
         Operation::Assign(_) => "offsets",
         Operation::Transaction(_) => "txn",
         Operation::ReadAccounts(_) | Operation::Dequeue | Operation::Drain => "value",
         Operation::Put(_) => "revision",
-        Operation::Watch(_) | Operation::FinalWatch(_) => "events",
+        Operation::Watch(_) | Operation::Receive(_) | Operation::FinalWatch(_) => "events",
         Operation::RunTest => "exit_code",
         Operation::Broadcast(_)
         | Operation::AddElement(_)
@@ -186,6 +187,8 @@ fn name_result_field(workload: MaelstromWorkload, operation: &Operation) -> Opti
         | Operation::Transfer { .. }
         | Operation::Enqueue(_)
         | Operation::Write { .. }
+        | Operation::Store { .. }
+        | Operation::Delete(_)
         | Operation::Cas { .. } => return None,
     })
 }
@@ -289,10 +292,13 @@ fn read_result(
             Answer::Ok(Value::new_pair(value, Value::Int(*written)))
         }
         (Operation::Put(_), _) => reject("an integer"),
-        (Operation::Watch(_) | Operation::FinalWatch(_), Value::List(_) | Value::Nil) => {
-            read_events(value.elements_of_list())
+        (Operation::Watch(_) | Operation::Receive(_) | Operation::FinalWatch(_), _) => {
+            match value {
+                Value::List(_) | Value::Nil => read_events(value.elements_of_list()),
+                _ => reject("a list"),
+            }
         }
-        (Operation::Watch(_) | Operation::FinalWatch(_), _) => reject("a list"),
+        (Operation::Scan | Operation::FinalScan, _) => read_entries(&value),
         _ => Answer::Ok(value),
     }
 }
@@ -329,6 +335,34 @@ fn read_balances(accounts: i64, value: &Value) -> Answer {
 
     let entries = (0..).map(Value::Int).zip(balances).collect();
     Answer::Ok(Value::Map(Map::new(entries).expect("the accounts differ")))
+}
+
+/// JSON has the keys of an object as texts. The history has a list of `[key, value]`.
+fn read_entries(value: &Value) -> Answer {
+    const EXPECTED: &str = "an object or a list of [key, value] as `value`";
+
+    let read_key = |key: &Value| match key {
+        Value::Text(text) => text.as_str().parse().map_or(key.clone(), Value::Int),
+        other => other.clone(),
+    };
+
+    match value {
+        _ if unwrap_number(value).is_some() => Answer::garbage(EXPECTED, value),
+        Value::Map(map) => {
+            let pairs = map
+                .iter()
+                .map(|(key, own)| Value::new_pair(read_key(key), own.clone()));
+            Answer::Ok(Vec::from_iter(pairs).into())
+        }
+        Value::List(_) | Value::Nil => {
+            let pairs = value.elements_of_list();
+            match pairs.iter().find(|pair| pair.as_pair().is_none()) {
+                Some(other) => Answer::garbage(EXPECTED, other),
+                None => Answer::Ok(pairs.to_vec().into()),
+            }
+        }
+        _ => Answer::garbage(EXPECTED, value),
+    }
 }
 
 fn read_events(events: &[Value]) -> Answer {
@@ -476,6 +510,23 @@ mod tests {
         for (body, expected) in cases {
             let found = interpret(MaelstromWorkload::Broadcast, &Operation::Read, body);
             assert_eq!(found, expected, "{body}");
+        }
+    }
+
+    #[test]
+    fn scan_returns_an_object_or_pairs() {
+        for (value, expected) in [
+            (r#"{"1": 7, "x": 8}"#, r#"[[1,7],["x",8]]"#),
+            ("[[1, 7]]", "[[1,7]]"),
+            ("null", "[]"),
+            ("[7]", "Garbage"),
+            ("1.5", "Garbage"),
+        ] {
+            let body = format!(r#"{{"type": "scan_ok", "value": {value}}}"#);
+            assert_eq!(
+                interpret(MaelstromWorkload::Map, &Operation::Scan, &body),
+                expected
+            );
         }
     }
 

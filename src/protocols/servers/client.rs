@@ -2,12 +2,13 @@
 //!
 //! A [`MaelstromClient`] chooses the operations and records the history. The program stands where that
 //! client expects a node: it gets the body of each request as a line, and prints that of the response.
+//! With `requests_in_flight`, several of them share one program, each as a [`Session`].
 //! In the workload `test`, a request starts the program instead, and its exit code is the response.
 
 use std::cell::RefMut;
 use std::rc::Rc;
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
 use super::deployment::{Deployment, Phase, refuse_after};
 use super::node::{NO_REQUEST, ServerNode, draw_first_uptime};
@@ -17,17 +18,20 @@ use crate::guest::{
     DiskEvent, End, GuestFailure, Host, HostEvent, HostTime, Output, Segment, ServerConfig,
     SyncOutcome, find_host, find_ip_address,
 };
-use crate::history::Event;
-use crate::process::{Client, ClientContext, ClientHost, ClientTimer, RequestId};
+use crate::history::{Event, suggest_valid_names};
+use crate::process::{Client, ClientContext, ClientHost, ClientTimer, INTEGER_BYTES, RequestId};
 use crate::protocols::program::client::{MaelstromClient, TIMEOUT};
+use crate::protocols::program::cluster::Cluster;
 use crate::protocols::program::envelope::{Body, Endpoint, Envelope};
 use crate::protocols::program::node::ProgramNode;
 use crate::protocols::program::responses::TEMPORARILY_UNAVAILABLE;
 use crate::protocols::program::stderr_tail::StderrTail;
 use crate::protocols::program::stdout::StdoutWatch;
-use crate::workload::MaelstromWorkload;
+use crate::workload::{ClientFeature, MaelstromWorkload};
 
 const WAKE: ClientTimer = ClientTimer(TIMEOUT.0 + 1);
+/// Each session has its own range of timers. `WAKE` lies in that of the first one.
+const TIMERS_PER_SESSION: u32 = WAKE.0 + 1;
 /// The interval at which a client looks whether the cluster is formed.
 const FORMATION_PAUSE: SimDuration = SimDuration::from_ms(25);
 /// The host has one program.
@@ -38,7 +42,8 @@ type Context<'a> = ClientContext<'a, ServerNode>;
 pub(super) struct ServerClient {
     config: Rc<ServerConfig>,
     deployment: Rc<Deployment>,
-    workload: MaelstromClient,
+    /// Never empty. The further ones begin with the workload.
+    sessions: Vec<Session>,
     /// `None` before the start, and after a failure, which ends the run.
     host: Option<Host>,
     /// `None` until the cluster is formed.
@@ -48,6 +53,10 @@ pub(super) struct ServerClient {
     /// True once the current process has answered `init`.
     is_ready: bool,
     has_started_workload: bool,
+}
+
+struct Session {
+    workload: MaelstromClient,
     /// The open request, and its line while it waits for `init_ok`.
     request: Option<(RequestId, Option<String>)>,
 }
@@ -56,6 +65,7 @@ pub(super) struct ServerClient {
 struct Relay<'a, 'b> {
     outer: &'a mut Context<'b>,
     deployment: &'a Deployment,
+    session: usize,
     request: Option<(RequestId, Envelope)>,
 }
 
@@ -87,33 +97,33 @@ impl Client<ServerNode> for ServerClient {
     }
 
     fn on_timer(&mut self, timer: ClientTimer, ctx: &mut Context) {
-        match (timer, &self.request) {
+        let session = (timer.0 / TIMERS_PER_SESSION) as usize;
+        let timer = ClientTimer(timer.0 % TIMERS_PER_SESSION);
+
+        match (timer, &self.sessions[session].request) {
             (WAKE, _) if self.id.is_none() => return self.start(ctx),
             (WAKE, _) => {}
             (TIMEOUT, Some(_)) if self.runs_tests() => {
                 self.remark("the test has timed out", ctx);
-                self.request = None;
+                self.sessions[session].request = None;
                 if let Some(host) = &mut self.host {
                     host.kill(PROGRAM);
                 }
-                self.relay(ctx, |workload, relay| workload.on_timer(timer, relay));
+                self.relay(session, ctx, |workload, relay| {
+                    workload.on_timer(timer, relay)
+                });
             }
             // The program has never seen this request.
             (TIMEOUT, Some((_, Some(_)))) => {
                 let text = "the client program has not answered `init` since its restart";
                 let error =
                     json!({ "type": "error", "code": TEMPORARILY_UNAVAILABLE, "text": text });
-                self.accept_response(&error.to_string(), ctx);
+                self.accept_response(session, &error.to_string(), ctx);
             }
-            // The driver may wait forever, and a late answer would belong to the next request.
-            (TIMEOUT, _) => {
-                self.remark("the request has timed out", ctx);
-                self.watch_stdout(ctx).on_timeout_of_only_request();
-                self.request = None;
-                self.start_client(ctx);
-                self.relay(ctx, |workload, relay| workload.on_timer(timer, relay));
-            }
-            _ => self.relay(ctx, |workload, relay| workload.on_timer(timer, relay)),
+            (TIMEOUT, _) => self.restart_after_timeout(ctx),
+            _ => self.relay(session, ctx, |workload, relay| {
+                workload.on_timer(timer, relay)
+            }),
         }
 
         self.run(ctx, |_| {});
@@ -147,13 +157,15 @@ impl ServerClient {
         ServerClient {
             config,
             deployment,
-            workload,
+            sessions: vec![Session {
+                workload,
+                request: None,
+            }],
             host: None,
             id: None,
             stderr: StderrTail::default(),
             is_ready: false,
             has_started_workload: false,
-            request: None,
         }
     }
 
@@ -191,9 +203,12 @@ impl ServerClient {
         }
 
         self.deployment.resume_after_cut(ctx.now());
-        self.request = None;
         self.has_started_workload = false;
-        self.relay(ctx, |workload, relay| workload.give_up(relay));
+        for session in 0..self.sessions.len() {
+            self.sessions[session].request = None;
+            self.relay(session, ctx, |workload, relay| workload.give_up(relay));
+        }
+        self.sessions.truncate(1);
 
         if let Some(host) = &mut self.host {
             host.kill(PROGRAM);
@@ -222,8 +237,12 @@ impl ServerClient {
         self.begin_requests(ctx);
     }
 
+    fn cluster(&self) -> &Cluster {
+        &self.sessions[0].workload.cluster
+    }
+
     fn runs_tests(&self) -> bool {
-        self.workload.cluster.config.workload == MaelstromWorkload::Test
+        self.cluster().config.workload == MaelstromWorkload::Test
     }
 
     fn start_program(&mut self, ctx: &mut Context) {
@@ -251,23 +270,108 @@ impl ServerClient {
     fn start_client(&mut self, ctx: &mut Context) {
         self.start_program(ctx);
         self.is_ready = false;
-        let Some(host) = &mut self.host else {
-            return;
-        };
 
         let nodes = self.deployment.conditions.counts[0];
         let addresses = (0..nodes).map(|node| find_ip_address(NodeId(node).into()).to_string());
-        let init = json!({
+        let mut init = json!({
             "type": "init",
-            "workload": self.workload.cluster.config.workload.to_string(),
+            "workload": self.cluster().config.workload.to_string(),
             "client": ctx.id().0,
             "host": format!("n{}", ctx.id().0 % nodes),
             "hosts": Vec::from_iter((0..nodes).map(|node| format!("n{node}"))),
             "addresses": Vec::from_iter(addresses),
         });
+        for (feature, value) in self.list_wanted_features() {
+            init[feature.name()] = value;
+        }
+
+        let Some(host) = &mut self.host else {
+            return;
+        };
         host.write_line(PROGRAM, init.to_string());
         self.remark("the client starts", ctx);
         self.watch_stdout(ctx).on_start();
+    }
+
+    /// The driver may wait forever, and a late answer would belong to the next request.
+    fn restart_after_timeout(&mut self, ctx: &mut Context) {
+        self.remark("the request has timed out", ctx);
+        self.watch_stdout(ctx).on_timeout_of_only_request();
+        self.start_client(ctx);
+
+        for session in 0..self.sessions.len() {
+            if self.sessions[session].request.take().is_some() {
+                self.relay(session, ctx, |workload, relay| {
+                    relay.cancel_timer(TIMEOUT);
+                    workload.on_timer(TIMEOUT, relay);
+                });
+            }
+        }
+    }
+
+    /// Lists the features that the scenario uses, each with the value of its key.
+    fn list_wanted_features(&self) -> Vec<(ClientFeature, Json)> {
+        let conditions = &self.deployment.conditions;
+        let mut wanted = Vec::new();
+
+        if conditions.value_bytes > INTEGER_BYTES {
+            wanted.push((ClientFeature::ValueBytes, conditions.value_bytes.into()));
+        }
+
+        // The reads after a cut need only one session, and no stream.
+        if self.deployment.cuts.borrow().has_occurred() {
+            return wanted;
+        }
+
+        let features = &conditions.features;
+        if features.requests_in_flight > 1 {
+            wanted.push((
+                ClientFeature::RequestsInFlight,
+                features.requests_in_flight.into(),
+            ));
+        }
+        if features.open_streams && self.cluster().config.workload == MaelstromWorkload::Watch {
+            wanted.push((ClientFeature::OpenStreams, true.into()));
+        }
+        wanted
+    }
+
+    /// `body` is that of `init_ok`.
+    fn accept_features(&self, body: &Body<'_>) -> Result<(), String> {
+        let names: Vec<String> = match body.value("supports") {
+            Some(_) => body
+                .get("supports")
+                .ok_or("expected a list of texts as `supports`")?,
+            None => Vec::new(),
+        };
+
+        if let Some(name) = names
+            .iter()
+            .find(|name| ClientFeature::from_name(name).is_none())
+        {
+            let advice = suggest_valid_names(&ClientFeature::NAMES, name);
+            return Err(format!("`supports` has an unknown feature: {advice}"));
+        }
+
+        let deployment = &self.deployment;
+        for (feature, _) in self.list_wanted_features() {
+            let mut pool = deployment.pool.borrow_mut();
+            match feature {
+                _ if names.iter().all(|name| name != feature.name()) => {
+                    deployment
+                        .account
+                        .borrow_mut()
+                        .unsupported_features
+                        .insert(feature);
+                }
+                ClientFeature::RequestsInFlight => {
+                    pool.set_sessions(deployment.conditions.features.requests_in_flight);
+                }
+                ClientFeature::OpenStreams => pool.keep_streams_open(),
+                ClientFeature::Leader | ClientFeature::ValueBytes => {}
+            }
+        }
+        Ok(())
     }
 
     fn run(&mut self, ctx: &mut Context, act: impl FnOnce(&mut Host)) {
@@ -364,7 +468,7 @@ impl ServerClient {
 
     /// As in a shell, a signal gives an exit code above 128.
     fn end_test(&mut self, end: End, ctx: &mut Context) {
-        if self.request.is_none() {
+        if self.sessions[0].request.is_none() {
             return;
         }
 
@@ -375,7 +479,7 @@ impl ServerClient {
         self.remark(&format!("the test exits with the code {code}"), ctx);
 
         let response = json!({ "type": "test_ok", "exit_code": code });
-        self.accept_response(&response.to_string(), ctx);
+        self.accept_response(0, &response.to_string(), ctx);
     }
 
     /// Libraries print on stdout when they are loaded, and some of them log in JSON.
@@ -410,16 +514,34 @@ impl ServerClient {
                 let node = node.ok_or("expected the name or the address of a node as `host`")?;
                 self.deployment.report_leader(node, body.get("term"));
             }
-            Some("init_ok") if !self.is_ready => self.begin_requests(ctx),
+            Some("init_ok") if !self.is_ready => {
+                self.accept_features(&body)?;
+                self.begin_requests(ctx);
+            }
             _ if !self.is_ready => return Err("expected the type `init_ok`".to_owned()),
-            _ if self.request.is_none() => return Err("no request is open".to_owned()),
             _ => {
+                let session = self.find_session(&body)?;
                 self.watch_stdout(ctx).on_line(ctx.now());
                 self.watch_stdout(ctx).on_answer();
-                self.accept_response(line, ctx);
+                self.accept_response(session, line, ctx);
             }
         }
         Ok(())
+    }
+
+    /// Returns the session whose request `response` answers.
+    fn find_session(&self, response: &Body<'_>) -> Result<usize, &'static str> {
+        if let [only] = &self.sessions[..] {
+            return only.request.as_ref().map(|_| 0).ok_or("no request is open");
+        }
+
+        let wanted = response.get("in_reply_to").map(RequestId);
+        let mut ids = self
+            .sessions
+            .iter()
+            .map(|one| one.request.as_ref().map(|(id, _)| *id));
+        ids.position(|id| id.is_some() && id == wanted)
+            .ok_or("expected the `msg_id` of an open request as `in_reply_to`")
     }
 
     fn find_node(&self, host: &str) -> Option<NodeId> {
@@ -443,13 +565,35 @@ impl ServerClient {
         }
 
         if !std::mem::replace(&mut self.has_started_workload, true) {
-            self.relay(ctx, |workload, relay| workload.start(relay));
+            self.start_sessions(ctx);
         }
-        self.pass_request_on(ctx);
+        for session in 0..self.sessions.len() {
+            self.pass_request_on(session, ctx);
+        }
     }
 
-    fn accept_response(&mut self, body: &str, ctx: &mut Context) {
-        let (id, _) = self.request.take().expect("a request is open");
+    fn start_sessions(&mut self, ctx: &mut Context) {
+        let count = match self.deployment.cuts.borrow().has_occurred() {
+            true => 1,
+            false => self.deployment.pool.borrow().count_sessions(),
+        };
+
+        for number in 1..count {
+            self.sessions.push(Session {
+                workload: self.sessions[0].workload.create_session(number),
+                request: None,
+            });
+        }
+        for session in 0..self.sessions.len() {
+            self.relay(session, ctx, |workload, relay| workload.start(relay));
+        }
+    }
+
+    fn accept_response(&mut self, session: usize, body: &str, ctx: &mut Context) {
+        let (id, _) = self.sessions[session]
+            .request
+            .take()
+            .expect("a request is open");
         let own = Endpoint::Client(ctx.id());
         let response = Envelope {
             src: own,
@@ -458,31 +602,36 @@ impl ServerClient {
             body: body.into(),
         };
 
-        self.relay(ctx, |workload, relay| {
+        self.relay(session, ctx, |workload, relay| {
             workload.on_response(NodeId(0), id, response, relay);
         });
     }
 
     fn relay(
         &mut self,
+        session: usize,
         ctx: &mut Context,
         act: impl FnOnce(&mut MaelstromClient, &mut Relay<'_, '_>),
     ) {
         let mut relay = Relay {
             outer: ctx,
             deployment: &self.deployment,
+            session,
             request: None,
         };
-        act(&mut self.workload, &mut relay);
+        act(&mut self.sessions[session].workload, &mut relay);
 
         if let Some((id, request)) = relay.request {
-            self.request = Some((id, Some(request.body.to_string())));
-            self.pass_request_on(ctx);
+            self.sessions[session].request = Some((id, Some(request.body.to_string())));
+            self.pass_request_on(session, ctx);
         }
     }
 
-    fn pass_request_on(&mut self, ctx: &mut Context) {
-        let request = self.request.as_mut().filter(|_| self.is_ready);
+    fn pass_request_on(&mut self, session: usize, ctx: &mut Context) {
+        let request = self.sessions[session]
+            .request
+            .as_mut()
+            .filter(|_| self.is_ready);
         let Some(line) = request.and_then(|(_, line)| line.take()) else {
             return;
         };
@@ -498,7 +647,7 @@ impl ServerClient {
 
     fn watch_stdout(&self, ctx: &Context) -> RefMut<'_, StdoutWatch> {
         let own = Endpoint::Client(ctx.id());
-        self.workload.cluster.watch_stdout(own)
+        self.cluster().watch_stdout(own)
     }
 
     fn log(&mut self, text: &str, ctx: &Context) {
@@ -548,6 +697,12 @@ impl ServerClient {
     }
 }
 
+impl Relay<'_, '_> {
+    fn move_to_session(&self, timer: ClientTimer) -> ClientTimer {
+        ClientTimer(timer.0 + self.session as u32 * TIMERS_PER_SESSION)
+    }
+}
+
 impl ClientHost<ProgramNode> for Relay<'_, '_> {
     fn now(&self) -> SimTime {
         self.outer.now()
@@ -562,11 +717,11 @@ impl ClientHost<ProgramNode> for Relay<'_, '_> {
     }
 
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
-        self.outer.set_timer(timer, after);
+        self.outer.set_timer(self.move_to_session(timer), after);
     }
 
     fn cancel_timer(&mut self, timer: ClientTimer) {
-        self.outer.cancel_timer(timer);
+        self.outer.cancel_timer(self.move_to_session(timer));
     }
 
     fn draw_random_number(&mut self) -> u64 {

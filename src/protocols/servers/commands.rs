@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::base::keys::{AdminArguments, AdminCommand};
 use crate::base::{NodeId, SimDuration};
-use crate::guest::{BLOCK_CLIENTS, KILL_CHILD};
+use crate::guest::{BLOCK_CLIENTS, KILL_CHILD, SILENCE_CLIENTS};
 use crate::process::Payload;
 
 const KILL_PROCESS: &str = "kill-process";
@@ -43,6 +43,14 @@ pub(super) const BUILT_IN: &[AdminCommand] = &[
         changes_members: false,
         needs: "",
     },
+    AdminCommand {
+        name: SILENCE_CLIENTS,
+        doc: "The clients of the host start no operation for MS milliseconds, by default for a random \
+              time. Their open requests go on.",
+        nodes: AdminArguments::Numbers(&["MS"]),
+        changes_members: false,
+        needs: "",
+    },
 ];
 
 #[derive(Clone, Hash)]
@@ -62,6 +70,7 @@ pub(super) enum Action {
     KillChild(ProcessFault),
     PauseProcess(ProcessFault),
     BlockClients(Option<SimDuration>),
+    SilenceClients(Option<SimDuration>),
 }
 
 #[derive(Clone, Copy, Hash)]
@@ -90,6 +99,7 @@ impl Command {
             KILL_CHILD => Action::KillChild(of_process),
             PAUSE_PROCESS => Action::PauseProcess(of_process),
             BLOCK_CLIENTS => Action::BlockClients(read_time(0)),
+            SILENCE_CLIENTS => Action::SilenceClients(read_time(0)),
             _ => Action::Run {
                 name: name.to_owned(),
                 peer: first.map(NodeId),

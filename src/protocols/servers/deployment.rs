@@ -16,7 +16,7 @@ use crate::guest::{
 };
 use crate::protocols::program::client::ClientPool;
 use crate::protocols::program::monitor::ProgramRecords;
-use crate::workload::{AssertionAccount, DeadServer, MessageCounts, ServerAccount};
+use crate::workload::{AssertionAccount, DeadServer, FeatureConfig, MessageCounts, ServerAccount};
 
 /// Each phase is a simulation of its own, whose time begins at 0.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,6 +40,9 @@ pub(super) struct Conditions {
     pub(super) end_of_faults: SimTime,
     /// True with `liveness.core`.
     pub(super) may_keep_faults: bool,
+    pub(super) features: FeatureConfig,
+    /// The key `clients.value_bytes`.
+    pub(super) value_bytes: u32,
     /// The key `swarm.max_down`, or else the number of nodes.
     pub(super) max_down: u32,
     /// The keys `recovery` and `ready_timeout`.

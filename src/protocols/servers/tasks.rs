@@ -105,6 +105,20 @@ impl ServerNode {
                     node.blocks_clients_until = host.read_steady_clock() + lasts;
                     Ok(())
                 }
+                Action::SilenceClients(lasts) => {
+                    let lasts = node.choose_duration(lasts, ctx);
+                    log(
+                        format!("the clients of the host fall silent for {lasts}"),
+                        ctx,
+                    );
+
+                    let until = ctx.inspect_machine().simulated_time + lasts;
+                    node.deployment
+                        .pool
+                        .borrow_mut()
+                        .silence_clients(node.id, until);
+                    Ok(())
+                }
             };
 
             if let Err(why) = result {

@@ -60,7 +60,7 @@ pub(super) const TABLES: &[OutputTable] = &[
         rows: rows! {
             /// responses with the right payload
             ["echoed"] as "{} | echo";
-            /// ids, elements, deltas, messages or puts with a successful response
+            /// ids, elements, deltas, messages, puts or changes with a successful response
             ["acknowledged"] as "{} | all but echo and test";
             /// ids that occur several times; elements that occur several times in one read;
             /// repeated deliveries
@@ -78,7 +78,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// adds that a final read may have or not
             ["unknown"] as "{} | counters";
             /// successful final reads
-            ["final_reads"] as "{} | counters";
+            ["final_reads"] as "{} | counters, map";
             /// logs, and different messages that polls returned
             ["keys", "polled"] as "{}, {} | kafka";
             /// dequeues with an unknown outcome

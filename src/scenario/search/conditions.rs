@@ -204,6 +204,9 @@ fn draw_clients(draw: &mut Sampler<'_>, plan: &Plan<'_>, baseline: &ScenarioSett
     }
 
     if let Some(servers) = &plan.servers {
+        if baseline.think {
+            draw_long_pauses(draw);
+        }
         draw.drawn.clients = draw
             .drawn
             .clients
@@ -260,6 +263,20 @@ fn lighten_workload(draw: &mut Sampler<'_>, baseline: &ScenarioSettings<'_>) {
     if baseline.think {
         draw.set_exponential_latency("think", think);
     }
+}
+
+/// Operations take most of the processor time of real servers, and a fault needs only a few of them.
+fn draw_long_pauses(draw: &mut Sampler<'_>) {
+    if draw.random_below(4) > 0 {
+        let mean = draw.sample_duration(40.0, 300.0);
+        draw.set_exponential_latency("think", mean);
+        return;
+    }
+
+    // A client sends a quick series of requests, and then none for up to some seconds.
+    let median = draw.sample_duration(15.0, 60.0);
+    let think = Latency::Lognormal { median, sigma: 1.8 };
+    draw.set_toml_key("think", SettingValue::Latency(think));
 }
 
 fn shorten_timeout(draw: &mut Sampler<'_>) {

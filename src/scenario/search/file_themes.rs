@@ -14,7 +14,7 @@ use crate::guest::moments::{
     ANSWERS, ANSWERS_UNSYNCED, COMPLETES, CREATES, FORKS, RECOVERS, RENAMES, SYNCED, SYNCS,
     SYNCS_RARE_FILE,
 };
-use crate::guest::{BLOCK_CLIENTS, KILL_CHILD};
+use crate::guest::{BLOCK_CLIENTS, KILL_CHILD, SILENCE_CLIENTS};
 
 type FaultKey = (&'static str, SettingValue);
 
@@ -35,6 +35,7 @@ const STOPS: [&str; 4] = ["crash", "crash", "crash", "kill"];
 const STEPS_OF_RECOVERY: [Moment; 3] = [RECOVERS, RECOVERS, SYNCS_RARE_FILE];
 const STEPS_OF_WRITES: [Moment; 5] = [ANSWERS_UNSYNCED, ANSWERS_UNSYNCED, ANSWERS, SYNCS, SYNCED];
 const STEPS_OF_MAINTENANCE: [Moment; 4] = [SYNCS_RARE_FILE, SYNCS_RARE_FILE, RENAMES, CREATES];
+const STEPS_BEFORE_SILENCE: [Moment; 6] = [ANSWERS, ANSWERS, SYNCS, FORKS, CREATES, RENAMES];
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum FileTheme {
@@ -50,6 +51,8 @@ pub(super) enum FileTheme {
     InterruptedRecovery,
     /// Some hosts are away, and others restart in the meantime.
     PartialRestart,
+    /// The clients fall silent, and the power fails some seconds later.
+    QuietStop,
 }
 
 impl FileTheme {
@@ -67,6 +70,9 @@ impl FileTheme {
             FileTheme::InterruptedMaintenance => can_stop_at(&STEPS_OF_MAINTENANCE),
             FileTheme::InterruptedRecovery => can_stop_at(&STEPS_OF_RECOVERY),
             FileTheme::PartialRestart => can_stop && !list_absences(swarm, servers).is_empty(),
+            FileTheme::QuietStop => {
+                can_stop_at(&STEPS_BEFORE_SILENCE) && swarm.may_select_fault_kind("admin")
+            }
             FileTheme::FailingMaintenance => has_commands || has_failures,
             FileTheme::RepeatedCommand => has_commands && has_failures,
         }
@@ -96,6 +102,9 @@ impl FileTheme {
             FileTheme::RepeatedCommand => sequence.repeat(Sequence::repeat_command),
             FileTheme::PartialRestart => {
                 sequence.repeat_with_period(TIME_OF_LONG_SEQUENCE, Sequence::restart_some_hosts);
+            }
+            FileTheme::QuietStop => {
+                sequence.repeat_with_period(TIME_OF_LONG_SEQUENCE, Sequence::stop_after_silence);
             }
             FileTheme::FailingMaintenance => sequence.let_maintenance_fail(),
         }
@@ -184,6 +193,23 @@ impl<'a, 'b> Sequence<'a, 'b> {
         let moment = self.choose_moment(&STEPS_OF_WRITES);
         let when = self.await_moment(moment, start, 3);
         self.add_stop(when);
+    }
+
+    /// The sync of a later write hides one that a server has forgotten, and idle servers do other work.
+    fn stop_after_silence(&mut self, start: SimDuration) {
+        if self.draw.random_below(3) > 0 {
+            self.add_command(start);
+        }
+
+        let moment = self.choose_moment(&STEPS_BEFORE_SILENCE);
+        let when = wait_for(self.await_moment(moment, start, 3));
+        let quiet_ms = self.draw.stream.between(1_000, 5_000);
+        let silence = run(&format!("{SILENCE_CLIENTS} {quiet_ms}"));
+        self.push("admin", [when, silence, hit(Target::All)]);
+
+        let kind = self.draw.choose(&list_allowed(self.draw.swarm, &STOPS));
+        let when = follow(SimDuration::from_ms(quiet_ms));
+        self.push(kind, [when, last(MIN_DOWNTIME), hit(Target::All)]);
     }
 
     fn interrupt_maintenance(&mut self, start: SimDuration) {

@@ -11,6 +11,7 @@
 //!    * `generators` has independent faults, `moments` single ones at moments, and `strays` any kind at
 //!      any moment.
 //!    * `themes` combines `storms` with `bursts`, or with the `file_themes` of `servers`.
+//!    * `client_features` has the size of values, streams and concurrent requests of real clients.
 //! 5. [`unfold`] adds the tables to those of the scenario, whose fields follow from them.
 //!
 //! All values pass through the `sampler`, which applies the `pace`. `swarm` reads the section
@@ -20,6 +21,7 @@
 //! neither the order of its draws nor a list from which it chooses may change.
 
 mod bursts;
+mod client_features;
 mod conditions;
 pub(crate) mod draws;
 mod file_themes;

@@ -37,6 +37,7 @@ pub(in crate::scenario) mod streams {
     pub(crate) const STRAYS: u32 = MOMENTS + 10;
     pub(crate) const PACE: u32 = MOMENTS + 11;
     pub(crate) const VARIABLES: u32 = MOMENTS + 12;
+    pub(crate) const CLIENT_FEATURES: u32 = MOMENTS + 13;
 
     pub(crate) fn open(seed: Seed, number: u32) -> RandomStream {
         RandomStream::new(seed, RandomStreamId::Swarm(number))

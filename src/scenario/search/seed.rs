@@ -12,7 +12,7 @@ use super::sampler::{GeneratedSettings, Sampler};
 use super::servers::Servers;
 use super::swarm::Swarm;
 use super::themes::DrawnTheme;
-use super::{moments, strays, variations};
+use super::{client_features, moments, strays, variations};
 use crate::base::keys::Settings;
 use crate::base::{Draw, Fork, RandomStream, Seed, SimTime};
 use crate::scenario::Scenario;
@@ -63,6 +63,9 @@ pub(super) fn draw_seed<'a>(scenario: &'a Scenario, whole: &'a Swarm, seed: Seed
     if let Some(keys) = keys {
         keys.add_stray_faults(&plan, &mut tables);
         check = keys.fit_to_faults(&plan, &mut tables);
+    }
+    if let Some(servers) = &plan.servers {
+        client_features::draw_features(&plan, servers, &mut tables);
     }
 
     DrawnSeed {

@@ -67,15 +67,15 @@ fn has_leader(swarm: &Swarm, own: &Settings) -> bool {
     swarm.nodes > 1 && expects_feature(own, ClientFeature::Leader)
 }
 
-fn expects_feature(own: &Settings, feature: ClientFeature) -> bool {
+pub(super) fn expects_feature(own: &Settings, feature: ClientFeature) -> bool {
     let client = ServerConfig::from_settings(own).client;
     client.is_some_and(|file| FeatureConfig::from_settings(own).expects(feature, &file))
 }
 
 pub(super) struct Servers<'a> {
-    scenario: &'a Scenario,
+    pub(super) scenario: &'a Scenario,
     config: ServerConfig,
-    workload: MaelstromWorkload,
+    pub(super) workload: MaelstromWorkload,
     pub(super) has_leader: bool,
     /// The kind of fault that takes the place of `crash`, if the contract forbids power cuts.
     pub(super) substitute_of_crash: Option<&'static str>,

@@ -13,7 +13,7 @@ use crate::base::{Draw, Probability, RandomStream, choose_item};
 
 use FileTheme::{
     FailingMaintenance, InterruptedMaintenance, InterruptedRecovery, InterruptedWrite,
-    PartialRestart, RepeatedCommand,
+    PartialRestart, QuietStop, RepeatedCommand,
 };
 use Pattern::{
     Any, BrokenExchange, LateMessages, NewMembers, NewMembersAtAnyMoment, Restart, Split,
@@ -148,7 +148,7 @@ const MORE_THEMES: &[Theme] = &[
 ];
 
 /// The themes above that a contract of servers usually allows weigh about 28 for a single host, and
-/// 56 for several. So they keep a fourteenth and a quarter of the seeds.
+/// 56 for several. So they keep a sixteenth and a quarter of the seeds.
 const THEMES_OF_SERVERS: &[Theme] = &[
     of_servers([84, 21], Files(InterruptedWrite)),
     of_servers([56, 14], Files(InterruptedMaintenance)),
@@ -156,6 +156,7 @@ const THEMES_OF_SERVERS: &[Theme] = &[
     of_servers([84, 21], Files(RepeatedCommand)),
     of_servers([56, 42], Files(InterruptedRecovery)),
     of_servers([0, 42], Files(PartialRestart)),
+    of_servers([56, 14], Files(QuietStop)),
     of_servers([28, 7], Contention),
     of_servers([140, 35], ContentionOfSteps),
 ];
@@ -252,6 +253,10 @@ impl DrawnTheme {
         self.plot.admits_other_faults()
     }
 
+    pub(super) fn has_contention(&self) -> bool {
+        matches!(self.plot, Contention | ContentionOfSteps)
+    }
+
     pub(super) fn add_faults(&self, draw: &mut Sampler<'_>, plan: &Plan<'_>) {
         // The random settings of the seed can exclude some kinds of the theme.
         let mut kinds = self.kinds.clone();
@@ -273,7 +278,8 @@ impl DrawnTheme {
         }
 
         if let Some(servers) = &plan.servers
-            && (matches!(self.plot, Files(FailingMaintenance)) || draw.random_below(3) == 0)
+            && (matches!(self.plot, Files(FailingMaintenance | QuietStop))
+                || draw.random_below(3) == 0)
         {
             file_themes::add_last_power_cut(draw, plan, servers);
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use super::ClientFeature;
 use crate::base::{ClientId, NodeId, SimDuration, SimTime, TrialCut};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -154,6 +155,8 @@ pub(crate) struct ServerAccount {
     pub(crate) banner: Option<String>,
     /// The first such line after `init_ok`.
     pub(crate) stray_line: Option<String>,
+    /// The features that the scenario uses, but that a client has not named in `init_ok`.
+    pub(crate) unsupported_features: BTreeSet<ClientFeature>,
     /// The ends of the log files on each host that has any.
     pub(crate) log_files: Vec<(NodeId, String)>,
     pub(crate) dead_servers: Vec<DeadServer>,

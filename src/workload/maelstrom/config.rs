@@ -6,7 +6,7 @@ use crate::check::HistoryModel;
 use crate::workload::{TransactionConfig, TransactionWorkload};
 
 choices! {
-    /// The requests of clients. Maelstrom has all but the last four.
+    /// The requests of clients. Maelstrom has all but the last five.
     pub(crate) enum MaelstromWorkload {
         /// Nodes repeat a text.
         Echo = "echo",
@@ -36,6 +36,8 @@ choices! {
         Watch = "watch",
         /// Each operation runs the client program, which must exit with 0.
         Test = "test",
+        /// Keys that are written, overwritten and deleted, and converge.
+        Map = "map",
     }
 }
 
@@ -68,7 +70,7 @@ settings! {
     /// The workload of a program, and what the run demands of it.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub(crate) struct MaelstromConfig {
-        /// The requests of clients, and their check. Maelstrom has all but the last four.
+        /// The requests of clients, and their check. Maelstrom has all but the last five.
         pub(crate) workload: MaelstromWorkload = "lin-kv";
         /// With `broadcast`, the neighbours that each node is told. The network still connects all
         /// nodes.
@@ -129,6 +131,17 @@ impl MaelstromWorkload {
     /// True if `max_steps` limits a transaction.
     pub(crate) fn has_steps(self) -> bool {
         self.has_transactions() && self != Self::Bank
+    }
+
+    /// True if a server stores values as it gets them, and no transaction computes with them.
+    pub(crate) fn has_opaque_values(self) -> bool {
+        use MaelstromWorkload::{Kafka, LinKv, Queue, Watch};
+        self.reads_all_values() || matches!(self, LinKv | Kafka | Queue | Watch)
+    }
+
+    /// True if each read returns all that the server has stored.
+    pub(crate) fn reads_all_values(self) -> bool {
+        matches!(self, Self::Broadcast | Self::GSet | Self::Map)
     }
 
     /// True if `clients.keys` is the number of keys or accounts.

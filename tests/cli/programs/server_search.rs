@@ -95,7 +95,13 @@ fn search_draws_commands_variables_moments_and_threads() {
         "syncs-rare-file",
         "forks",
     ];
-    let commands = ["compact", "kill-process", "pause-process", "block-clients"];
+    let commands = [
+        "compact",
+        "kill-process",
+        "pause-process",
+        "block-clients",
+        "silence-clients",
+    ];
     let others = [
         "sync = \"always\"",
         "sync = \"5\"",
@@ -192,6 +198,48 @@ fn only_a_reported_leader_gets_faults() {
         let found = WORDS.map(|word| all.contains(word));
         assert_eq!(found, [has_leader; 4], "{client} {key}");
     }
+}
+
+#[test]
+fn seeds_use_only_the_features_that_the_client_names() {
+    const FEATURES: [&str; 3] = ["value_bytes", "requests_in_flight", "open_streams"];
+
+    for named in FEATURES {
+        let all = String::from_iter(
+            draw_with_client(named, "workload = 'watch'")
+                .iter()
+                .map(to_toml),
+        );
+        assert_eq!(
+            FEATURES.map(|key| all.contains(key)),
+            FEATURES.map(|key| key == named)
+        );
+    }
+}
+
+#[test]
+fn seeds_with_large_values_have_few_reads() {
+    let mut sizes = BTreeSet::new();
+
+    for seed in draw_with_client("value_bytes", "workload = 'map'") {
+        let text = to_toml(&seed);
+        let size = text
+            .lines()
+            .find_map(|line| line.strip_prefix("value_bytes = "));
+        let size: u64 = size.map_or(8, |digits| digits.parse().unwrap());
+
+        assert_eq!(
+            text.contains("only_final_reads = true"),
+            size > 1_024,
+            "{text}"
+        );
+        assert!(size < 65_536 || seed.clients.think.median() > SimDuration::from_ms(150));
+        sizes.insert(size.ilog2());
+    }
+    assert!(
+        sizes.is_superset(&[3, 6, 9, 12, 15, 16].into()),
+        "{sizes:?}"
+    );
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! the module of `atropos new servers`.
 #![cfg(native_runner)]
 
+mod client_features;
 mod client_module;
 mod gallery;
 mod trial_cuts;

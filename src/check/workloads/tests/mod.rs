@@ -2,6 +2,7 @@
 
 mod counter;
 mod kafka;
+mod map;
 mod queue;
 mod set;
 mod watch;

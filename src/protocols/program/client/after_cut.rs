@@ -147,6 +147,7 @@ impl MaelstromClient {
         self.process = first_process + u64::from(ctx.id().0);
         self.phase = Phase::Recovery;
         self.final_reads = 0;
+        self.has_stream = false;
 
         if !pool.workload.has_final_reads() {
             let readers = pool.count_readers();

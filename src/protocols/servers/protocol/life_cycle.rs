@@ -24,7 +24,7 @@ use crate::protocols::servers::deployment::{Conditions, Deployment, Phase};
 use crate::protocols::servers::node::{NodeConfig, ServerNode};
 use crate::run::{Outcome, ProgramReport, Simulation, Watcher};
 use crate::scenario::Scenario;
-use crate::workload::MaelstromConfig;
+use crate::workload::{FeatureConfig, MaelstromConfig};
 
 /// All seeds share the prepared disks.
 const SEED_OF_PREPARATION: Seed = Seed(0);
@@ -109,6 +109,8 @@ impl Phases {
             memory_bytes: scenario.limits.memory_bytes,
             end_of_faults: healing.map_or(SimTime::MAX, |healing| healing.at),
             may_keep_faults: healing.is_some_and(|healing| !healing.core.is_zero()),
+            features: FeatureConfig::from_settings(&scenario.protocol_settings),
+            value_bytes: scenario.private().value_bytes,
             max_down: scenario.max_down.unwrap_or(scenario.nodes),
             times_of_recovery: [workload.recovery, config.ready_timeout],
         };

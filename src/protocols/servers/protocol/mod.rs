@@ -21,7 +21,7 @@ use crate::protocols::program::monitor::PROGRAM;
 use crate::protocols::program::protocol::{declare_effects_of_workload, list_consistency_levels};
 use crate::run::{self, ProgramReport, Protocol};
 use crate::scenario::{Effects, ValidationContext};
-use crate::workload::{ClientFeature, FeatureConfig, MaelstromConfig};
+use crate::workload::{ClientFeature, FeatureConfig, MaelstromConfig, MaelstromWorkload};
 
 pub(in crate::protocols) const PROTOCOL: Protocol =
     Protocol::new("servers", DESCRIPTION, run_cluster)
@@ -247,7 +247,20 @@ fn check_templates(config: &ServerConfig, nodes: u32) -> Result<(), KeyProblem> 
 }
 
 fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Effects<'_>) {
-    declare_effects_of_workload(MaelstromConfig::read(settings).workload, effects);
+    let workload = MaelstromConfig::read(settings).workload;
+    declare_effects_of_workload(workload, effects);
+
+    let other_workload = format!("the workload is `{workload}`");
+    effects.require(
+        workload == MaelstromWorkload::Watch,
+        &other_workload,
+        ["open_streams"],
+    );
+    effects.require(
+        workload != MaelstromWorkload::Test,
+        &other_workload,
+        ["requests_in_flight"],
+    );
 
     let has_clients = effects.scenario().clients.clients > 0;
     effects.require(has_clients, "there are no clients", ["await_ready"]);

@@ -6,7 +6,7 @@
 //! The state of each workload is one log of writes, and each read is computed from that log. So a
 //! switch does the same to all workloads. Without a switch, the server is linearizable and durable.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream, ToSocketAddrs};
@@ -31,6 +31,8 @@ const REST: Duration = Duration::from_millis(400);
 const ONLY_KEY: i64 = 0;
 /// A dequeue writes the position of its element to this key.
 const TAKEN: i64 = -1;
+/// In `map`, a delete writes this value.
+const DELETED: i64 = -1;
 
 const REFUSAL: &str = r#"{"type": "error", "code": 11}"#;
 const UNKNOWN_OUTCOME: &str = r#"{"type": "error", "code": 13}"#;
@@ -185,6 +187,8 @@ impl Server {
             "add" if is_counter => ("", self.append(ONLY_KEY, number("delta"))),
             "add" | "enqueue" => ("", self.append(ONLY_KEY, number("element"))),
             "write" => ("", self.append(number("key"), number("value"))),
+            "delete" => ("", self.append(number("key"), DELETED)),
+            "scan" => ("value", self.scan()),
             "cas" if list_values(&self.log, number("key")).last() != Some(&number("from")) => {
                 return OTHER_VALUE.to_owned();
             }
@@ -231,6 +235,21 @@ impl Server {
             "bank" => format!("{:?}", Vec::from_iter((0..number("accounts")).map(sum))),
             _ => format!("{:?}", list_values(self.view(), ONLY_KEY)),
         }
+    }
+
+    /// The switches `keeps-deleted` and `keeps-first` only concern this request.
+    fn scan(&self) -> String {
+        let mut entries = BTreeMap::new();
+
+        for &(key, value) in self.view().iter().flat_map(|entry| &entry.changes) {
+            match (value, self.switch.as_str()) {
+                (DELETED, "keeps-deleted") => {}
+                (DELETED, _) => _ = entries.remove(&key),
+                (_, "keeps-first") if entries.contains_key(&key) => {}
+                _ => _ = entries.insert(key, [key, value]),
+            }
+        }
+        format!("{:?}", Vec::from_iter(entries.values()))
     }
 
     fn list_events(&self, key: i64, first: i64) -> String {

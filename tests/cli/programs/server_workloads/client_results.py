@@ -57,6 +57,11 @@ CASES = [
     ("g-set", "read", ["set:1"], MISTAKE),
     ("g-set", "read", b"[1, 2]", MISTAKE),
     ("g-set", "read", {1: True}, MISTAKE),
+    ("map", "scan", {b"1": b"7"}, {"value": [[1, 7]]}),
+    ("map", "scan", [(1, "7")], {"value": [[1, 7]]}),
+    ("map", "scan", None, {"value": []}),
+    ("map", "scan", [7], MISTAKE),
+    ("map", "delete", 0, {}),
     ("broadcast", "read", range(2), {"messages": [0, 1]}),
     ("pn-counter", "read", (Decimal(-2),), {"value": -2}),
     ("pn-counter", "read", None, {"value": 0}),
@@ -116,6 +121,27 @@ class Results(unittest.TestCase):
     def test_garbage_after_a_proper_value_is_from_the_server(self):
         session = open_session("lin-kv", "read", iter([b"3", b"3?"]).__next__)
         self.assertEqual([ask(session, "read") for _ in range(2)], [{"value": 3}, {"value": "3?"}])
+
+    def test_each_damage_of_a_padded_value_is_from_the_server(self):
+        module._init["value_bytes"] = 100
+        self.addCleanup(module._init.clear)
+        text = module.pad(12)
+
+        for stored, expected in [
+            (text, 12),
+            ([(text.encode(),)], 12),
+            (None, None),
+            (text[:64], "damaged 12 at byte 64: its end"),
+            (text + "0", "damaged 12 at byte 100: '0'"),
+            (text[:99] + "?", "damaged 12 at byte 99: '?'"),
+            ("12", "damaged 12 at byte 2: its end"),
+            (b"\0", "damaged value at byte 0: '\\x00'"),
+        ]:
+            found = call("lin-kv", "read", lambda stored=stored: module.unpad(stored))
+            self.assertEqual(found, {"value": expected})
+
+        self.assertIn("damaged 12", module.unpad(text[:50] + module.pad(13)[50:]))
+        self.assertEqual(call("lin-kv", "read", lambda: module.unpad(12)), MISTAKE)
 
     def test_read_without_return_is_a_mistake(self):
         store = {}

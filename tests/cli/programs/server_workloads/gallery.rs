@@ -103,6 +103,13 @@ pub(super) const ROWS: &[(&str, Passes)] = &[
             ),
         ],
     ),
+    (
+        "map",
+        &[
+            ("repeats", "legal: idempotent"),
+            ("goes-back", "legal: converges"),
+        ],
+    ),
 ];
 
 pub(super) fn write_scenario(workload: &str, switch: &str, top: &str, servers: &str) -> Folder {
@@ -203,6 +210,14 @@ fn bank_and_watch_find_a_store_that_loses_everything() {
         "strict-serializable/wrong-balance"
     );
     assert_eq!(cause("watch", "loses-at-rest"), "workload/lost");
+}
+
+#[test]
+fn map_finds_a_forgotten_delete_and_a_forgotten_overwrite() {
+    let cause = |switch| run_switch("map", switch, 0).1;
+
+    assert_eq!(cause("keeps-deleted"), "workload/resurrected");
+    assert_eq!(cause("keeps-first"), "workload/lost-overwrite");
 }
 
 #[test]
