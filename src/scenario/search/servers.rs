@@ -160,7 +160,9 @@ impl<'a> Servers<'a> {
         const OF_CLUSTER: u64 = 6;
 
         let is_set = self.config.trial_cuts.is_some() || self.config.run.is_some();
-        if is_set || !plan.swarm.kinds.contains(&"crash") {
+        let has_power_cuts =
+            plan.swarm.kinds.contains(&"crash") && self.substitute_of_crash.is_none();
+        if is_set || !has_power_cuts {
             return;
         }
 

@@ -159,6 +159,14 @@ fn kills_take_the_place_of_forbidden_power_cuts() {
 }
 
 #[test]
+fn forbidden_power_cuts_get_no_trials() {
+    for (kind, has_trials) in [("crash", true), ("kill", false)] {
+        let all = draw_seeds(&format!("[swarm]\nkinds = ['{kind}']")).concat();
+        assert_eq!(all.contains("trial_cuts"), has_trials);
+    }
+}
+
+#[test]
 fn some_seeds_restart_only_the_peers_of_an_isolated_host() {
     let all = draw_seeds("").concat();
     let tables = Vec::from_iter(all.split("[[faults]]"));
