@@ -2,12 +2,13 @@
 """Searches releases of real servers with the scenarios of examples/servers/search/.
 
     benches/server_bugs.py ATROPOS PACKAGES           the bugs of results/reference/server-bugs.csv
-    benches/server_bugs.py ATROPOS PACKAGES --hunt etcd etcd 3.4.16
+    benches/server_bugs.py ATROPOS PACKAGES --hunt etcd conda etcd 3.4.16
 
-PACKAGES is a folder that gets each release from conda-forge, with `micromamba`. A subfolder such as
-etcd-3.4.23/bin can also have a release from elsewhere. Each search prints one line of JSON, and
-leaves its results in PACKAGES/results. The search of an affected release ends at its first failure,
-unless its kind matches `other_failure` of the list: a known bug that both releases have.
+PACKAGES is a folder that gets each release from its source: `conda` (conda-forge, with `micromamba`),
+`pypi` or `crate`. A release of `debian` must already be there, in a subfolder such as etcd-3.4.23/bin.
+Each search prints one line of JSON, and leaves its results in PACKAGES/results. A bug is found at
+the first failure whose kind matches `failure` of the list, and the bugs of one release share their
+searches. Then one search of the fixed release follows.
 """
 
 import argparse
@@ -20,23 +21,50 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Callable
-from functools import partial
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
-# No seed from here on was used to write the scenarios.
-FIRST_SEED = 3_000_000
+SCENARIOS = ROOT / "examples/servers/search"
+# No seed from here on was used to write the scenarios or the search.
+FIRST_SEED = 5_000_000
+SEEDS_PER_SEARCH = 1_000_000
 PR_SET_CHILD_SUBREAPER = 36
 
 
-def install(packages: Path, package: str, version: str) -> Path:
+@dataclass(frozen=True)
+class Subject:
+    scenario: str
+    source: str
+    package: str
+    version: str
+    setting: str = ""
+
+
+def install(packages: Path, subject: Subject) -> Path:
+    package, version = subject.package, subject.version
     folder = packages / f"{package}-{version}"
-    if not folder.exists():
+    if folder.exists():
+        return folder
+
+    if subject.source == "conda":
         create = ["micromamba", "create", "--quiet", "--yes", "--channel", "conda-forge"]
         subprocess.run([*create, "--prefix", folder, f"{package}={version}"], check=True)
-    return folder / "bin"
+    elif subject.source == "pypi":
+        pip = [sys.executable, "-m", "pip", "install", "--quiet"]
+        subprocess.run([*pip, "--target", folder, f"{package}=={version}"], check=True)
+    elif subject.source == "crate":
+        copy = packages / "crates" / f"{package}-{version}"
+        shutil.copytree(SCENARIOS / f"{package}_server", copy, dirs_exist_ok=True)
+        for arguments in (
+            ["add", f"{package}@={version}"],
+            ["install", "--path=.", f"--root={folder}"],
+        ):
+            subprocess.run(["cargo", "--quiet", *arguments], cwd=copy, check=True)
+    else:
+        sys.exit(f"put {package} {version} into {folder}/bin")
+    return folder
 
 
 def count_seconds_of_children() -> float:
@@ -55,32 +83,33 @@ def count_cpu_seconds(sweep: int) -> float:
 
 
 def search(
-    options: argparse.Namespace,
-    scenario: str,
-    package: str,
-    version: str,
-    is_wanted: Callable[[str], bool] = lambda _: False,
-) -> bool:
-    """Returns true, and ends early, at a kind of failure that `is_wanted`."""
-    programs = install(options.packages, package, version)
-    out = options.packages / "results" / f"{package}-{version}"
+    options: argparse.Namespace, subject: Subject, number: int, wanted: dict[str, str]
+) -> list[str]:
+    """`wanted` has the pattern of each bug. Returns the found ones, and ends early after the last."""
+    folder = install(options.packages, subject)
+    name = f"{folder.name}-{'set-' if subject.setting else ''}{number}"
+    out = options.packages / "results" / name
 
     # A sweep would first repeat the failures of an earlier one.
     shutil.rmtree(out, ignore_errors=True)
     out.mkdir(parents=True)
 
-    command = [options.atropos, "sweep", ROOT / f"examples/servers/search/{scenario}.toml"]
-    command += ["--seeds", f"{FIRST_SEED}..{2 * FIRST_SEED}", "--threads", "1", "--json"]
-    command += ["--out", out, *(f"--set={setting}" for setting in options.set)]
-    command += [] if options.set else ["--regressions", out / "regressions"]
+    seed = options.first_seed + number * SEEDS_PER_SEARCH
+    settings = [*options.set, *filter(None, [subject.setting])]
+
+    command = [options.atropos, "sweep", SCENARIOS / f"{subject.scenario}.toml"]
+    command += ["--seeds", f"{seed}..{seed + SEEDS_PER_SEARCH}", "--threads", "1", "--json"]
+    command += ["--out", out, *(f"--set={setting}" for setting in settings)]
+    command += [] if settings else ["--regressions", out / "regressions"]
 
     before = count_seconds_of_children()
-    path = {"PATH": f"{programs}{os.pathsep}{os.environ['PATH']}"}
-    sweep = subprocess.Popen(command, env=os.environ | path, stdout=subprocess.PIPE, text=True)
+    paths = {"PATH": f"{folder / 'bin'}{os.pathsep}{os.environ['PATH']}", "PYTHONPATH": str(folder)}
+    sweep = subprocess.Popen(command, env=os.environ | paths, stdout=subprocess.PIPE, text=True)
     assert sweep.stdout
 
     verdicts: Counter[str] = Counter()
     failures: dict[str, dict[str, Any]] = {}
+    found: dict[str, int] = {}
     seconds = 0.0
     is_over = False
     for line in sweep.stdout:
@@ -94,24 +123,29 @@ def search(
 
         verdicts[run["verdict"]] += 1
         if run["verdict"] == "invalid":
+            kind = run["program"]["failure_kind"]
             first = {"seed": run["seed"], "cpu_seconds": round(seconds), "count": 0}
-            failures.setdefault(run["program"]["failure_kind"], first)["count"] += 1
+            failures.setdefault(kind, first)["count"] += 1
 
-        is_over = seconds >= options.seconds or any(map(is_wanted, failures))
+            # The last seed ends behind the limit.
+            for bug, pattern in wanted.items():
+                if re.fullmatch(pattern, kind) and seconds <= options.seconds:
+                    found.setdefault(bug, round(seconds))
+
+        is_over = seconds >= options.seconds or (bool(wanted) and len(found) == len(wanted))
         if is_over:
             sweep.terminate()
 
     if sweep.wait() in (2, 4):
-        sys.exit(f"the search of {package} {version} has ended with {sweep.returncode}")
+        sys.exit(f"the search {name} has ended with {sweep.returncode}")
 
-    result = {"package": package, "version": version, "cpu_seconds": round(seconds)}
-    result |= {"verdicts": verdicts, "failures": failures}
-    print(json.dumps(result), flush=True)
-    return any(map(is_wanted, failures))
+    result = {"search": name, "cpu_seconds": round(seconds), "found": found}
+    print(json.dumps(result | {"verdicts": verdicts, "failures": failures}), flush=True)
+    return list(found)
 
 
-def is_unlike(pattern: str, kind: str) -> bool:
-    return not re.fullmatch(pattern, kind)
+def read_subject(bug: dict[str, str], release: str) -> Subject:
+    return Subject(bug["scenario"], bug["source"], bug["package"], bug[release], bug["set"])
 
 
 def main() -> None:
@@ -120,25 +154,36 @@ def main() -> None:
     )
     parser.add_argument("atropos")
     parser.add_argument("packages", type=lambda text: Path(text).resolve())
+    parser.add_argument("--list", default=ROOT / "results/reference/server-bugs.csv")
     parser.add_argument("--bug", action="append", help="search only for this bug")
-    parser.add_argument("--hunt", nargs=3, metavar=("SCENARIO", "PACKAGE", "VERSION"))
-    parser.add_argument("--seconds", type=float, default=600, help="processor time of each search")
+    parser.add_argument("--hunt", nargs=4, metavar=("SCENARIO", "SOURCE", "PACKAGE", "VERSION"))
+    parser.add_argument("--seconds", type=float, default=120, help="processor time of each search")
+    parser.add_argument("--searches", type=int, default=3, help="number of searches for each bug")
+    parser.add_argument("--first-seed", type=int, default=FIRST_SEED)
+    parser.add_argument("--skip-fixed", action="store_true", help="search no fixed release")
     parser.add_argument("--set", action="append", default=[], help="change a key of the scenario")
     options = parser.parse_args()
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
     if options.hunt:
-        scenario, package, version = options.hunt
-        search(options, scenario, package, version)
+        search(options, Subject(*options.hunt), 0, {})
         return
 
-    with open(ROOT / "results/reference/server-bugs.csv", newline="") as file:
+    with open(options.list, newline="") as file:
         bugs = [row for row in csv.DictReader(file) if row["bug"] in (options.bug or [row["bug"]])]
 
+    affected: dict[Subject, dict[str, str]] = {}
     for bug in bugs:
-        is_wanted = partial(is_unlike, bug["other_failure"])
-        if search(options, bug["scenario"], bug["package"], bug["affected"], is_wanted):
-            search(options, bug["scenario"], bug["package"], bug["fixed"])
+        affected.setdefault(read_subject(bug, "affected"), {})[bug["bug"]] = bug["failure"]
+
+    found: set[str] = set()
+    for subject, wanted in affected.items():
+        for number in range(options.searches):
+            found.update(search(options, subject, number, wanted))
+
+    fixed = [read_subject(bug, "fixed") for bug in bugs if bug["bug"] in found]
+    for subject in [] if options.skip_fixed else dict.fromkeys(fixed):
+        search(options, subject, options.searches, {})
 
 
 if __name__ == "__main__":
