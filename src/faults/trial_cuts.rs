@@ -99,7 +99,7 @@ impl Coverage {
             }
             Coverage::UntilTime => "a longer `--for` tries more",
             Coverage::OnlyAtCalls => "no crash comes between two changes of a mapped file",
-            Coverage::Sample => "some moments have too many, and got a sample",
+            Coverage::Sample => "some moments have too many to list, and got a sample",
         })
     }
 }

@@ -229,10 +229,18 @@ impl File {
         let from = lost.iter().map(|(_, from, _)| from).min();
         let to = lost.iter().map(|(.., to)| to).max();
 
+        let covers_all = |began: &SimTime| lost.iter().all(|(at, ..)| at <= began);
+        let lack = match self.interrupted_sync.filter(covers_all) {
+            Some(began) => format!(
+                "were in a sync that began {} and never ended",
+                describe_time(began, start_of_run)
+            ),
+            None => format!("lacked an `fsync` of the file{last_sync}"),
+        };
+
         match (lost.first(), from.zip(to)) {
             (Some((at, ..)), Some((from, to))) => format!(
-                ": writes within the bytes {from} to {to}, the first {}, lacked an `fsync` of the \
-                 file{last_sync}",
+                ": writes within the bytes {from} to {to}, the first {}, {lack}",
                 describe_time(*at, start_of_run)
             ),
             _ => format!(": a change of its size lacked an `fsync` of the file{last_sync}"),

@@ -298,6 +298,7 @@ impl Disk {
 
     /// The data of an unfinished sync stays in the page cache.
     pub(in crate::guest) fn abandon_syncs(&mut self) {
+        self.syncs.mark_interrupted(&mut self.files);
         while self.end_sync(SyncOutcome::Skipped).is_some() {}
     }
 

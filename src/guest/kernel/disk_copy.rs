@@ -84,6 +84,7 @@ impl Disk {
             files.write(id, offset, bytes);
         }
         files.now = now;
+        self.syncs.mark_interrupted(&mut files);
 
         for id in &self.changed_inodes {
             let path = files.files.get(id).and_then(|_| self.locate(*id, folder));

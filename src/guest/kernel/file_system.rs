@@ -108,6 +108,8 @@ pub(super) struct File {
 
     /// When the last sync of this whole file began and ended, for people.
     pub(super) last_sync: Option<Range<SimTime>>,
+    /// When a sync began that a stop of the host or of its process has interrupted.
+    pub(super) interrupted_sync: Option<SimTime>,
 
     pub(super) stored: Content,
     pub(super) unsynced: Edits,

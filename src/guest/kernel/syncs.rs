@@ -59,6 +59,17 @@ impl Syncs {
         Some(program)
     }
 
+    /// The host stops now, or `files` is a copy on which it does.
+    pub(super) fn mark_interrupted(&self, files: &mut FileSystem) {
+        for (_, sync) in &self.unfinished {
+            if let SyncScope::File { id, .. } = sync.scope
+                && let Some(file) = files.files.get_mut(&id)
+            {
+                file.interrupted_sync = Some(sync.began_at);
+            }
+        }
+    }
+
     pub(super) fn find_oldest_file(&self) -> Option<FileId> {
         match self.unfinished.front()?.1.scope {
             SyncScope::File { id, .. } => Some(id),

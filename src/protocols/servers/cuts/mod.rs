@@ -16,4 +16,4 @@ mod trials;
 
 pub(super) use points::{Cuts, DOWNTIME, PendingStop, seed_recovery};
 pub(super) use recording::{Recording, Sampling};
-pub(super) use trials::{Trial, TrialResult, Trials};
+pub(super) use trials::{Trial, TrialResult, TrialSimulator, Trials};

@@ -6,9 +6,9 @@ use super::points::ClusterCopy;
 use crate::base::{Digest, NodeId, Survivors};
 use crate::guest::{DiskStop, NextSequence};
 
-/// Many sequences of draws leave the same state. After so many in a row, the search gives up.
-const MAX_REPEATED_SEQUENCES: u32 = 20_000;
-const MAX_REPEATED_DRAWS: u32 = 32;
+/// Many sequences of draws leave the same state. After so many in a row, other points get a turn.
+const SEQUENCES_PER_TURN: u32 = 100;
+const MAX_REPEATED_DRAWS: u32 = 100;
 
 /// Takes turns between the next sequence in order, which reaches all states, and a random one, which
 /// soon reaches very different ones.
@@ -17,6 +17,7 @@ pub(super) struct StateWalk {
     preferred: Option<Survivors>,
     next_sequence: NextSequence,
     last_seed: u64,
+    has_drawn_enough: bool,
     is_random_next: bool,
     /// True if only the host of the point loses its power.
     is_alone: bool,
@@ -29,6 +30,7 @@ impl StateWalk {
             preferred,
             next_sequence: NextSequence::Numbered(0),
             last_seed: 0,
+            has_drawn_enough: false,
             is_random_next,
             is_alone,
             seen: BTreeSet::new(),
@@ -38,6 +40,11 @@ impl StateWalk {
     /// True if the host of the point has no further state.
     pub(super) fn is_complete(&self) -> bool {
         self.next_sequence == NextSequence::None
+    }
+
+    /// True if a further call can find a state, although the last one has not.
+    pub(super) fn has_more_sequences(&self) -> bool {
+        matches!(self.next_sequence, NextSequence::Numbered(_))
     }
 
     pub(super) fn choose_next(&mut self, copy: &ClusterCopy) -> Option<Survivors> {
@@ -56,7 +63,7 @@ impl StateWalk {
     }
 
     fn count_on(&mut self, copy: &ClusterCopy) -> Option<Survivors> {
-        for _ in 0..MAX_REPEATED_SEQUENCES {
+        for _ in 0..SEQUENCES_PER_TURN {
             let NextSequence::Numbered(number) = self.next_sequence else {
                 return None;
             };
@@ -69,22 +76,23 @@ impl StateWalk {
                 return Some(survivors);
             }
         }
-
-        self.next_sequence = NextSequence::TooLong;
         None
     }
 
     fn draw(&mut self, copy: &ClusterCopy) -> Option<Survivors> {
-        if self.is_complete() && copy.hosts.len() == 1 {
+        if self.has_drawn_enough || (self.is_complete() && copy.hosts.len() == 1) {
             return None;
         }
 
-        (0..MAX_REPEATED_DRAWS).find_map(|_| {
+        let found = (0..MAX_REPEATED_DRAWS).find_map(|_| {
             // Otherwise all points would make the same few choices.
             self.last_seed += 1;
             let survivors = Survivors::Random(Digest::of((copy.at, self.last_seed)) % 1_000_000);
             self.visit(copy, survivors).0.then_some(survivors)
-        })
+        });
+
+        self.has_drawn_enough = found.is_none();
+        found
     }
 
     /// Returns true for a new state, and the sequence that follows for the host of the point.

@@ -80,6 +80,23 @@ pub(in crate::protocols::servers) enum TrialResult {
     NotJudged,
 }
 
+pub(in crate::protocols::servers) trait TrialSimulator {
+    /// Returns the result, the number of events, and the recording that `trial` asks for.
+    fn simulate(&mut self, trial: &Trial) -> (TrialResult, u64, Option<Recording>);
+
+    fn is_interrupted(&mut self) -> bool;
+}
+
+enum Choice {
+    /// With the hash of its kind. A kill has none.
+    Trial(Trial, Option<u64>),
+    /// Another trial has had this state.
+    Repetition,
+    /// The search for a new state goes on in the next call.
+    Later,
+    End,
+}
+
 impl Trials {
     /// Returns `None` if the run has no trials.
     pub(in crate::protocols::servers) fn plan(
@@ -127,33 +144,40 @@ impl Trials {
         self.order.focus.is_some()
     }
 
-    /// `simulate` returns the result of a trial, its events and its recording, or `None` at an interrupt.
     pub(in crate::protocols::servers) fn run(
         mut self,
         mut recording: Recording,
         transcript: &Transcript,
-        mut simulate: impl FnMut(&Trial) -> Option<(TrialResult, u64, Option<Recording>)>,
+        simulator: &mut dyn TrialSimulator,
     ) -> TrialAccount {
         self.account.points = recording.points.len() as u64;
         self.add_points(&mut recording, Source::Run);
 
+        let mut idle_turns = 0;
         let coverage = loop {
             if self.account.suspects.len() == self.order.max_suspects {
                 break Coverage::UntilFailure;
             }
-            let Some((trial, kind)) = self.choose_trial(&recording, transcript) else {
+            let choice = self.choose_trial(&recording, transcript);
+            if matches!(choice, Choice::End) {
                 break self.find_gap(transcript);
-            };
+            }
 
-            if self.account.trials == self.max_trials {
+            // A turn without a new state costs about as much as a trial.
+            if self.account.trials.max(idle_turns) == self.max_trials {
                 break Coverage::UntilCount;
             }
-            if (self.order.listener.as_ref()).is_some_and(|goes_on| !goes_on(&self.account)) {
+            let is_late =
+                (self.order.listener.as_ref()).is_some_and(|goes_on| !goes_on(&self.account));
+            if is_late || simulator.is_interrupted() {
                 break Coverage::UntilTime;
             }
-            let Some((result, events, recovery)) = simulate(&trial) else {
-                break Coverage::UntilTime;
+
+            let Choice::Trial(trial, kind) = choice else {
+                idle_turns += u64::from(matches!(choice, Choice::Later));
+                continue;
             };
+            let (result, events, recovery) = simulator.simulate(&trial);
 
             self.count_trial(&trial, kind, &result, events);
             if let Some(mut recovery) = recovery.filter(|_| result == TrialResult::Passed) {
@@ -220,36 +244,29 @@ impl Trials {
         self.order.focus.as_ref()?.cuts.get(depth)
     }
 
-    /// A kill has no kind.
-    fn choose_trial(
-        &mut self,
-        recording: &Recording,
-        transcript: &Transcript,
-    ) -> Option<(Trial, Option<u64>)> {
-        loop {
-            let TrialAccount { trials, kills, .. } = self.account;
-            let is_kill_due = kills < FIRST_KILLS || trials.is_multiple_of(2);
+    fn choose_trial(&mut self, recording: &Recording, transcript: &Transcript) -> Choice {
+        let TrialAccount { trials, kills, .. } = self.account;
+        let is_kill_due = kills < FIRST_KILLS || trials.is_multiple_of(2);
 
-            let cut = match is_kill_due && !self.kills.is_empty() {
-                true => None,
-                false => self.choose_power_cut(recording),
-            };
-            let (trial, kind) = match cut {
-                Some((trial, kind)) => (trial, Some(kind)),
-                None => (self.choose_kill(transcript)?, None),
-            };
+        let cut = match is_kill_due && !self.kills.is_empty() {
+            true => Choice::End,
+            false => self.choose_power_cut(recording),
+        };
+        let (trial, kind) = match cut {
+            Choice::Trial(trial, kind) => (trial, kind),
+            _ => match self.choose_kill(transcript) {
+                Some(trial) => (trial, None),
+                None => return cut,
+            },
+        };
 
-            if !self.is_crash_test {
-                return Some((trial, kind));
-            }
-
-            // The next point can often leave the same state.
-            let state = trial.copy.read_disk().stop(trial.stop).hash_all();
-            if self.seen.insert((state, trial.lines)) {
-                return Some((trial, kind));
-            }
+        // The next point can often leave the same state.
+        let hash_state = || trial.copy.read_disk().stop(trial.stop).hash_all();
+        if self.is_crash_test && !self.seen.insert((hash_state(), trial.lines)) {
             self.account.tried_kinds.extend(kind);
+            return Choice::Repetition;
         }
+        Choice::Trial(trial, kind)
     }
 
     fn choose_kill(&mut self, transcript: &Transcript) -> Option<Trial> {
@@ -272,9 +289,11 @@ impl Trials {
         })
     }
 
-    fn choose_power_cut(&mut self, recording: &Recording) -> Option<(Trial, u64)> {
+    fn choose_power_cut(&mut self, recording: &Recording) -> Choice {
         loop {
-            let kind = self.choose_kind()?;
+            let Some(kind) = self.choose_kind() else {
+                return Choice::End;
+            };
             let group = self.groups.get_mut(&kind).expect("the kind has a group");
             let mut candidate = group
                 .candidates
@@ -282,6 +301,12 @@ impl Trials {
                 .expect("the group has a candidate");
 
             let Some(survivors) = candidate.states.choose_next(&candidate.copy) else {
+                if candidate.states.has_more_sequences() {
+                    group.trials += 1;
+                    group.candidates.push_back(candidate);
+                    return Choice::Later;
+                }
+
                 self.has_gap |= !candidate.states.is_complete();
                 continue;
             };
@@ -309,7 +334,7 @@ impl Trials {
                 lines: copy.lines,
                 copy,
             };
-            return Some((trial, kind.hash()));
+            return Choice::Trial(trial, Some(kind.hash()));
         }
     }
 

@@ -10,7 +10,7 @@ use crate::check::Verdict;
 use crate::faults::TrialOrder;
 use crate::guest::{DiskImage, Host, Transcript};
 use crate::protocols::servers::cuts::{
-    Cuts, DOWNTIME, Recording, Sampling, Trial, TrialResult, Trials, seed_recovery,
+    Cuts, DOWNTIME, Recording, Sampling, Trial, TrialResult, TrialSimulator, Trials, seed_recovery,
 };
 use crate::protocols::servers::deployment::{Deployment, Phase};
 use crate::run::{LIMITS, NO_RECOVERY, Outcome, Watcher};
@@ -63,13 +63,13 @@ pub(super) fn run_with_cuts(
         is_crash_test: config.run.is_some(),
         judges_recovery: has_working_clients(&outcome),
         seed,
+        watcher,
     };
     recovery.scenario.forgive_trial_cut();
 
     drop(deployment);
 
-    let simulate = |trial: &Trial| recovery.simulate(trial, watcher);
-    trials.run(recording, &transcript, simulate).deliver();
+    trials.run(recording, &transcript, &mut recovery).deliver();
     outcome
 }
 
@@ -167,14 +167,11 @@ struct Recovery<'a> {
     /// If false, the client can be the reason why no read succeeds.
     judges_recovery: bool,
     seed: Seed,
+    watcher: &'a mut dyn Watcher,
 }
 
-impl Recovery<'_> {
-    fn simulate(
-        &mut self,
-        trial: &Trial,
-        watcher: &mut dyn Watcher,
-    ) -> Option<(TrialResult, u64, Option<Recording>)> {
+impl TrialSimulator for Recovery<'_> {
+    fn simulate(&mut self, trial: &Trial) -> (TrialResult, u64, Option<Recording>) {
         let restart = trial.copy.at + DOWNTIME;
         for (own, since) in self
             .scenario
@@ -210,10 +207,7 @@ impl Recovery<'_> {
             machine.borrow_mut().donor = donor;
         }
 
-        let outcome = phases.show(&self.scenario, seed, &mut HiddenPhase(watcher));
-        if !watcher.on_hidden_event() {
-            return None;
-        }
+        let outcome = phases.show(&self.scenario, seed, &mut HiddenPhase(self.watcher));
 
         // After a turn that was cut short, the model of a disk can lack changes of the real files.
         if !is_cut_short(&outcome) && outcome.violation().is_none() {
@@ -221,9 +215,15 @@ impl Recovery<'_> {
         }
 
         let recording = deployment.cuts.take().recording;
-        Some((self.judge(&outcome), outcome.counters.events, recording))
+        (self.judge(&outcome), outcome.counters.events, recording)
     }
 
+    fn is_interrupted(&mut self) -> bool {
+        !self.watcher.on_hidden_event()
+    }
+}
+
+impl Recovery<'_> {
     fn judge(&self, outcome: &Outcome) -> TrialResult {
         let report = outcome.program.as_ref();
         let has_read = report.is_some_and(|report| !report.clients.finally_read.is_empty());

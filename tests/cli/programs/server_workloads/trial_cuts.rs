@@ -96,7 +96,7 @@ fn failing_cut_replays_and_is_explained() {
     for text in [
         results["digest"].as_str().unwrap(),
         "the power fails just before the sync of `data/log` ends",
-        "lacked an `fsync` of the file",
+        "were in a sync that began at",
     ] {
         assert!(trace.contains(text), "{text}: {trace}");
     }
@@ -105,7 +105,7 @@ fn failing_cut_replays_and_is_explained() {
     assert!(
         folder
             .read(&format!("{files}/timeline.html"))
-            .contains("lacked an")
+            .contains("were in a sync")
     );
 }
 
