@@ -4,7 +4,7 @@
 //! independent faults meet. All times here are those of servers, which the pace does not stretch.
 
 use super::plan::Plan;
-use super::sampler::Sampler;
+use super::sampler::{Sampler, create_exponential};
 use super::servers::Servers;
 use super::strays::run_generator_of;
 use super::swarm::Swarm;
@@ -197,12 +197,18 @@ impl<'a, 'b> Sequence<'a, 'b> {
 
     /// The sync of a later write hides one that a server has forgotten, and idle servers do other work.
     fn stop_after_silence(&mut self, start: SimDuration) {
-        if self.draw.random_below(3) > 0 {
+        let when = if self.commands.is_empty() || self.draw.flip_coin() {
             self.add_command(start);
-        }
 
-        let moment = self.choose_moment(&STEPS_BEFORE_SILENCE);
-        let when = wait_for(self.await_moment(moment, start, 3));
+            let moment = self.choose_moment(&STEPS_BEFORE_SILENCE);
+            wait_for(self.await_moment(moment, start, 3))
+        } else {
+            (
+                "at",
+                SettingValue::Duration(self.add_recurring_command(start)),
+            )
+        };
+
         let quiet_ms = self.draw.stream.between(1_000, 5_000);
         let silence = run(&format!("{SILENCE_CLIENTS} {quiet_ms}"));
         self.push("admin", [when, silence, hit(Target::All)]);
@@ -263,7 +269,8 @@ impl<'a, 'b> Sequence<'a, 'b> {
         let [absent, mut others] = self.split_hosts(count as usize);
 
         let kind = self.draw.choose(&self.absences);
-        let absence = self.draw_duration(1_000, 5_000);
+        // The end of all faults would drop a later restart.
+        let absence = self.draw_duration(1_000, 5_000).min(self.end - start);
         self.add_absence(kind, Target::Nodes(absent), start, absence);
 
         if self.draw.random_below(4) == 0 {
@@ -381,6 +388,23 @@ impl<'a, 'b> Sequence<'a, 'b> {
         }
     }
 
+    /// The last writes before a silence then often meet the command. Returns the time of its end.
+    fn add_recurring_command(&mut self, start: SimDuration) -> SimDuration {
+        let name = self.draw.choose(&self.commands);
+        let every = create_exponential(self.draw_duration(100, 400));
+        let end = start + self.draw_duration(300, 2_500);
+
+        let keys = [
+            ("at", SettingValue::Duration(start)),
+            ("every", SettingValue::Latency(every)),
+            ("until", SettingValue::Duration(end)),
+            run(name),
+            hit(Target::Random),
+        ];
+        self.push("admin", keys);
+        end
+    }
+
     fn add_stop(&mut self, when: MomentCondition) {
         let kind = self.draw.choose(&list_allowed(self.draw.swarm, &STOPS));
         let target = self
@@ -400,7 +424,7 @@ impl<'a, 'b> Sequence<'a, 'b> {
     }
 
     /// Omits a fault that the scenario does not permit, or that would come too late.
-    fn push(&mut self, kind: &'static str, keys: [FaultKey; 3]) {
+    fn push<const N: usize>(&mut self, kind: &'static str, keys: [FaultKey; N]) {
         let can_occur = |(_, value): &FaultKey| match value {
             SettingValue::Moment(when) => {
                 let is_permitted = when.moment == Moment::PREVIOUS_FAULT.name

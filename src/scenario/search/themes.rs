@@ -245,7 +245,11 @@ impl DrawnTheme {
             chance_of_generators: Probability::new(plan.swarm.chance.as_f64() * factor)?,
             has_single_faults: is_open && random.below(8) == 0,
             keeps_latencies: random.below(3) == 0,
-            time_share: libm::pow(0.25, random.random_fraction()),
+            time_share: match theme.plot {
+                // An early end would cut the silence short, which costs nothing.
+                Files(QuietStop) => 1.0,
+                _ => libm::pow(0.25, random.random_fraction()),
+            },
         })
     }
 

@@ -26,7 +26,7 @@ class Server:
     def commit(self, *changes):
         self.file.write(json.dumps(changes) + "\n")
         self.file.flush()
-        if self.flaw != "no-sync":
+        if self.flaw not in ("no-sync", "late-sync"):
             os.fsync(self.file.fileno())
         self.changes += changes
 
@@ -70,6 +70,8 @@ class Server:
                 with self.lock:
                     result = getattr(self, name)(*arguments)
                 connection.sendall(json.dumps(result).encode() + b"\n")
+                if self.flaw == "late-sync":
+                    os.fsync(self.file.fileno())
         except OSError:
             connection.close()
 
@@ -95,4 +97,4 @@ if sys.argv[1:2] == ["serve"]:
 else:
     from atropos_client import serve
 
-    serve(Client)
+    serve(Client, supports=["requests_in_flight"])

@@ -109,6 +109,35 @@ fn open_stream_finds_a_watch_that_goes_back() {
 }
 
 #[test]
+#[ignore = "slow tier"]
+fn cut_ends_the_requests_of_all_sessions() {
+    if !has_interpreter("python3") {
+        return;
+    }
+
+    let folder = Folder::new("client-features");
+    folder.atropos("new servers").with(0);
+    folder.write("journal.py", include_str!("../journal.py"));
+
+    for (flaw, expected) in [("none", "valid"), ("late-sync", "workload/lost")] {
+        folder.write(
+            "test.toml",
+            format!(
+                "edition = 2\nprotocol = 'servers'\nnodes = 1\nduration = '300ms'\nseed = 0\n\
+                 clients = {{ count = 1, think = '2ms' }}\ndisk.sync = '5ms'\n\
+                 [servers]\nprocesses = ['{{{{ bin }}}} serve {flaw}']\nworkload = 'total-queue'\n\
+                 bin = 'journal.py'\nclient = 'journal.py'\nrequests_in_flight = 3\ntrial_cuts = 4\n\
+                 only_final_reads = true\nrecovery = '300ms'\nverify_determinism = false\nturn_timeout = '10m'"
+            ),
+        );
+
+        let results = parse_results(&folder.atropos("run test.toml --json"));
+        assert_eq!(name_result(&results), expected);
+        assert_eq!(results["protocol_counters"]["trial_cuts_unconfirmed"], 0);
+    }
+}
+
+#[test]
 fn client_without_a_feature_runs_as_before_with_a_warning() {
     let Some(folder) = create_folder() else {
         return;
