@@ -4,6 +4,7 @@ use super::plan::{Plan, streams};
 use super::sampler::Sampler;
 use super::strays::EXITS;
 use super::swarm::Swarm;
+use super::themes::DrawnTheme;
 use super::versions::Change;
 use crate::base::keys::{SettingValue, Settings};
 use crate::base::{Draw, Latency, SimDuration, SimTime, choose_item};
@@ -155,20 +156,23 @@ impl<'a> Servers<'a> {
     }
 
     pub(super) fn allow_trial_cuts(&self, plan: &Plan<'_>, drawn: &mut Settings) {
-        /// The trials then take about as long as the run. Each starts all hosts.
+        /// The trials of a server that starts quickly then take about as long as the run. Each starts all hosts.
         const OF_ONE_HOST: u64 = 12;
         const OF_CLUSTER: u64 = 6;
 
-        let is_set = self.config.trial_cuts.is_some() || self.config.run.is_some();
         let has_power_cuts =
             plan.swarm.kinds.contains(&"crash") && self.substitute_of_crash.is_none();
-        if is_set || !has_power_cuts {
+        if self.config.run.is_some() || !has_power_cuts {
             return;
         }
 
-        let count = match self.scenario.nodes {
-            1 => OF_ONE_HOST,
-            _ => OF_CLUSTER,
+        let has_contention = plan.theme.as_ref().is_some_and(DrawnTheme::has_contention);
+        let count = match (self.config.trial_cuts, self.scenario.nodes) {
+            // Races need many seeds, and pass the same kinds of state as all others.
+            _ if has_contention => 0,
+            (Some(_), _) => return,
+            (None, 1) => OF_ONE_HOST,
+            (None, _) => OF_CLUSTER,
         };
         drawn.insert_setting("trial_cuts", SettingValue::Count(count));
     }

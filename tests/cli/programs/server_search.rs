@@ -167,6 +167,18 @@ fn forbidden_power_cuts_get_no_trials() {
 }
 
 #[test]
+fn seeds_with_contention_have_no_trials() {
+    for seed in draw_seeds("workload = 'txn-list-append'\ntrial_cuts = 5") {
+        let count = if seed.contains("writes_per_key") {
+            0
+        } else {
+            5
+        };
+        assert!(seed.contains(&format!("trial_cuts = {count}")), "{seed}");
+    }
+}
+
+#[test]
 fn some_seeds_restart_only_the_peers_of_an_isolated_host() {
     let all = draw_seeds("").concat();
     let tables = Vec::from_iter(all.split("[[faults]]"));
