@@ -32,7 +32,7 @@ const SECONDS_PER_SYNC: f64 = 1.0;
 #[serde(rename_all = "lowercase")]
 enum Entry {
     Sweep(SweepEntry),
-    Run(RunEntry),
+    Run(Box<RunEntry>),
     /// A table or a shard has all earlier runs.
     Saved,
 }
@@ -197,7 +197,7 @@ impl Journal {
 
         let entries = entries.transpose()?.into_iter().flatten();
         Ok(entries.filter_map(|(entry, _)| match entry {
-            Entry::Run(run) => Some(run),
+            Entry::Run(run) => Some(*run),
             Entry::Sweep(_) | Entry::Saved => None,
         }))
     }
@@ -209,7 +209,7 @@ impl Journal {
         }
 
         self.rows += u64::from(run.regression.is_none());
-        self.append(&Entry::Run(run))
+        self.append(&Entry::Run(Box::new(run)))
     }
 
     fn create_file(&self) -> Result<(PathBuf, File), FileError> {

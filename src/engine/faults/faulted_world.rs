@@ -146,7 +146,7 @@ impl<P: Process, C> World<P, C> {
             }
             FaultEvent::ClearAll => self.observed_by(observer).erase().clear_all_faults(),
             FaultEvent::TrialCut(cut) => {
-                self.observed_by(observer).erase().stop_hosts(cut.0, cut.1)
+                self.observed_by(observer).erase().stop_hosts(cut.0, cut.1);
             }
             FaultEvent::EndOfTrialCut(seed) => {
                 let now = self.core.env.now;

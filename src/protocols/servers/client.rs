@@ -110,7 +110,7 @@ impl Client<ServerNode> for ServerClient {
                     host.kill(PROGRAM);
                 }
                 self.relay(session, ctx, |workload, relay| {
-                    workload.on_timer(timer, relay)
+                    workload.on_timer(timer, relay);
                 });
             }
             // The program has never seen this request.
@@ -122,7 +122,7 @@ impl Client<ServerNode> for ServerClient {
             }
             (TIMEOUT, _) => self.restart_after_timeout(ctx),
             _ => self.relay(session, ctx, |workload, relay| {
-                workload.on_timer(timer, relay)
+                workload.on_timer(timer, relay);
             }),
         }
 

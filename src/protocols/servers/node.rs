@@ -521,7 +521,7 @@ impl ServerNode {
                 ));
             }
             HostEvent::Output(_, Output::Detaches) if self.crash_test.is_some() => {
-                self.detach_test(ctx)
+                self.detach_test(ctx);
             }
             HostEvent::Ended(_, failure, end) if self.crash_test.is_some() => {
                 self.end_test((failure, end), machine, ctx);

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use super::recording::{Past, Recording};
 use crate::base::{Digest, NodeId, Seed, SimDuration, SimTime, TrialCut};
-use crate::guest::{DiskCopy, DiskStop};
+use crate::guest::{DiskCopy, DiskStop, Host};
 use crate::history::Event;
 use crate::process::{Context, HostStop};
 use crate::protocols::program::client::WorkloadProgress;
@@ -246,10 +246,7 @@ impl ServerNode {
 
     /// Call this function after each turn. `now` is on the steady clock.
     pub(in crate::protocols::servers) fn plan_point(&mut self, machine: &Machine, now: SimTime) {
-        let is_unsynced = machine
-            .host
-            .as_ref()
-            .is_some_and(|host| host.may_be_unsynced());
+        let is_unsynced = machine.host.as_ref().is_some_and(Host::may_be_unsynced);
         if is_unsynced && self.has_points() {
             self.next_point.get_or_insert(now + MAX_INTERVAL);
         }
@@ -258,7 +255,7 @@ impl ServerNode {
     fn cut_power(&self, stop: DiskStop, is_at_sync: bool, now: SimTime, ctx: &mut Context<Self>) {
         let deployment = &self.deployment;
         let own = deployment.machines[self.id.index()].borrow();
-        let synced = own.host.as_ref().and_then(|host| host.name_oldest_sync());
+        let synced = own.host.as_ref().and_then(Host::name_oldest_sync);
         drop(own);
 
         match synced.filter(|_| is_at_sync) {
