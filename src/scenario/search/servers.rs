@@ -160,19 +160,19 @@ impl<'a> Servers<'a> {
         const OF_ONE_HOST: u64 = 12;
         const OF_CLUSTER: u64 = 6;
 
+        let is_set = self.config.trial_cuts.is_some() || self.config.run.is_some();
         let has_power_cuts =
             plan.swarm.kinds.contains(&"crash") && self.substitute_of_crash.is_none();
-        if self.config.run.is_some() || !has_power_cuts {
+
+        // Races need many seeds, and pass the same kinds of state as all others.
+        let has_contention = plan.theme.as_ref().is_some_and(DrawnTheme::has_contention);
+        if is_set || !has_power_cuts || has_contention {
             return;
         }
 
-        let has_contention = plan.theme.as_ref().is_some_and(DrawnTheme::has_contention);
-        let count = match (self.config.trial_cuts, self.scenario.nodes) {
-            // Races need many seeds, and pass the same kinds of state as all others.
-            _ if has_contention => 0,
-            (Some(_), _) => return,
-            (None, 1) => OF_ONE_HOST,
-            (None, _) => OF_CLUSTER,
+        let count = match self.scenario.nodes {
+            1 => OF_ONE_HOST,
+            _ => OF_CLUSTER,
         };
         drawn.insert_setting("trial_cuts", SettingValue::Count(count));
     }

@@ -168,13 +168,9 @@ fn forbidden_power_cuts_get_no_trials() {
 
 #[test]
 fn seeds_with_contention_have_no_trials() {
-    for seed in draw_seeds("workload = 'txn-list-append'\ntrial_cuts = 5") {
-        let count = if seed.contains("writes_per_key") {
-            0
-        } else {
-            5
-        };
-        assert!(seed.contains(&format!("trial_cuts = {count}")), "{seed}");
+    for seed in draw_seeds("workload = 'txn-list-append'") {
+        let has_contention = seed.contains("writes_per_key");
+        assert_ne!(seed.contains("trial_cuts"), has_contention, "{seed}");
     }
 }
 

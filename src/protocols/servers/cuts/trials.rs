@@ -33,6 +33,9 @@ pub(in crate::protocols::servers) struct Trials {
     seen: BTreeSet<(u64, usize)>,
     /// True if some state can never be tried.
     has_gap: bool,
+    /// The cuts after which a server did not recover. That is often frequent, and would hide a rare
+    /// loss of data, so they are the last suspects.
+    outages: Vec<Vec<TrialCut>>,
     account: TrialAccount,
 }
 
@@ -75,8 +78,11 @@ pub(in crate::protocols::servers) struct Trial {
 #[derive(Clone, PartialEq, Eq)]
 pub(in crate::protocols::servers) enum TrialResult {
     Passed,
-    /// With the kind of the failure.
-    Failed(String),
+    Failed {
+        kind: String,
+        /// True if a server has exited or does not answer.
+        is_outage: bool,
+    },
     NotJudged,
 }
 
@@ -125,6 +131,7 @@ impl Trials {
             kills: VecDeque::new(),
             seen: BTreeSet::new(),
             has_gap: false,
+            outages: Vec::new(),
             account: TrialAccount::default(),
         })
     }
@@ -185,6 +192,9 @@ impl Trials {
                 self.add_points(&mut recovery, |_| source.clone());
             }
         };
+
+        self.account.suspects.append(&mut self.outages);
+        self.account.suspects.truncate(self.order.max_suspects);
 
         self.account.coverage = self.is_crash_test.then_some(coverage);
         self.account
@@ -383,10 +393,17 @@ impl Trials {
 
         match result {
             TrialResult::NotJudged => account.unjudged += 1,
-            TrialResult::Failed(kind) if focus.is_none_or(|focus| focus.failure_kind == *kind) => {
+            TrialResult::Failed {
+                is_outage: true, ..
+            } if focus.is_none() && !self.is_crash_test => {
+                self.outages.push(trial.cuts.clone());
+            }
+            TrialResult::Failed { kind, .. }
+                if focus.is_none_or(|focus| focus.failure_kind == *kind) =>
+            {
                 account.suspects.push(trial.cuts.clone());
             }
-            TrialResult::Failed(_) | TrialResult::Passed => {}
+            TrialResult::Failed { .. } | TrialResult::Passed => {}
         }
         if *result != TrialResult::NotJudged {
             account.tried_kinds.extend(kind);

@@ -9,6 +9,7 @@ use crate::base::{Fork, Seed, SimDuration, SimTime, TrialCut};
 use crate::check::Verdict;
 use crate::faults::TrialOrder;
 use crate::guest::{DiskImage, Host, Transcript};
+use crate::monitor::PROGRAM_CHECK;
 use crate::protocols::servers::cuts::{
     Cuts, DOWNTIME, Recording, Sampling, Trial, TrialResult, TrialSimulator, Trials, seed_recovery,
 };
@@ -237,7 +238,11 @@ impl Recovery<'_> {
 
         // Only the second run can tell the user why a check has no result.
         if outcome.violation().is_some() || (self.is_crash_test && is_cut_short(outcome)) {
-            TrialResult::Failed(outcome.name_failure().unwrap_or_default())
+            let has_exited = (outcome.violation()).is_some_and(|check| check.name == PROGRAM_CHECK);
+            TrialResult::Failed {
+                kind: outcome.name_failure().unwrap_or_default(),
+                is_outage: has_exited || is_silent,
+            }
         } else if is_cut_short(outcome) || !has_read {
             TrialResult::NotJudged
         } else {

@@ -104,7 +104,7 @@ fn serve_connection(mut stream: &TcpStream, server: &Mutex<Server>) -> io::Resul
         stream.write_all(format!("{response}\n").as_bytes())?;
 
         let server = server.lock().unwrap();
-        if server.switch == "syncs-late" {
+        if server.syncs_late() {
             server.file.sync_data()?;
         }
     }
@@ -126,6 +126,9 @@ impl Server {
         match switch {
             _ if text.is_empty() => {}
             "exits-in-recovery" => std::process::exit(1),
+            "syncs-late-and-exits" if !text.lines().count().is_multiple_of(4) => {
+                std::process::exit(1);
+            }
             "hangs-in-recovery" => sleep(Duration::from_secs(3_600)),
             "rewrites-in-recovery" => {
                 file.set_len(0)?;
@@ -156,6 +159,10 @@ impl Server {
             writes: 0,
             last_request: time,
         })
+    }
+
+    fn syncs_late(&self) -> bool {
+        self.switch.starts_with("syncs-late")
     }
 
     /// Returns the switch if it acts on this request.
@@ -312,7 +319,7 @@ impl Server {
         let position = self.log.last().map_or(0, |last| last.position) + POSITION_STEP;
         let line = format!("{position} {changes:?}\n");
         let written = self.file.write_all(line.as_bytes());
-        if written.is_err() || (self.switch != "syncs-late" && self.file.sync_data().is_err()) {
+        if written.is_err() || (!self.syncs_late() && self.file.sync_data().is_err()) {
             std::process::exit(1);
         }
 

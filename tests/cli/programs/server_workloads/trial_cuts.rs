@@ -69,6 +69,12 @@ fn server_that_does_not_start_again_fails() {
 }
 
 #[test]
+fn frequent_exit_hides_no_loss() {
+    let results = run(&create_gallery("g-set", "syncs-late-and-exits", 24), 1);
+    assert_eq!(results["program"]["failure_kind"], "workload/lost");
+}
+
+#[test]
 fn server_that_has_never_served_is_not_blamed() {
     let keys = "trial_cuts = 2\nready_timeout = '1s'\nawait_ready = false";
     let results = run(&write_scenario("lin-kv", "refuses-all", SHORT, keys), 3);
