@@ -5,11 +5,12 @@
 
 use super::explanation::{Explanation, Subject, format_time};
 use super::operations::PlacedOperation;
-use super::recording::{Delivery, Message};
+use super::recording::{Delivery, FaultPeriod, Message};
 use super::workloads::{find_lost_element, is_wrong_sum, list_carriers};
 use crate::base::SimTime;
 use crate::check::workloads::WorkloadViolation;
 use crate::history::Completion;
+use crate::run::Outcome;
 
 /// The node of `lane` has known a part of the violation since `time`.
 struct Knowledge {
@@ -20,15 +21,15 @@ struct Knowledge {
 }
 
 impl<'a> Explanation<'a> {
-    pub(super) fn name_erasing_fault(
-        &mut self,
-        violation: Option<&WorkloadViolation>,
-    ) -> Option<()> {
+    pub(super) fn name_erasing_fault(&mut self, outcome: &Outcome) -> Option<()> {
+        let violation = outcome.find_workload_violation();
+        let has_cut = !outcome.forked_seed().list_cuts().is_empty();
+
         let recording = self.recording;
         let known = self.list_knowledge(violation);
 
         let own = known.iter().find_map(|one| {
-            let crash = self.find_crash(one.time, |lane| lane == one.lane)?;
+            let crash = self.find_crash(one.time, has_cut, |lane| lane == one.lane)?;
             Some((one, crash))
         });
 
@@ -36,7 +37,7 @@ impl<'a> Explanation<'a> {
         let is_loss = violation.is_some_and(|violation| violation.is_eventual);
         let (knowledge, index) = own.or_else(|| {
             let one = known.last().filter(|_| is_loss)?;
-            Some((one, self.find_crash(one.time, |_| true)?))
+            Some((one, self.find_crash(one.time, has_cut, |_| true)?))
         })?;
 
         self.blamed_fault = Some(index);
@@ -147,12 +148,23 @@ impl<'a> Explanation<'a> {
     }
 
     /// Returns the index of the first fault that ends a process on a selected lane, from `since` to
-    /// the failure.
-    fn find_crash(&self, since: SimTime, selects: impl Fn(usize) -> bool) -> Option<usize> {
-        self.recording.faults.iter().position(|fault| {
+    /// the failure. A trial cut is the last such fault, and the run has passed without it.
+    fn find_crash(
+        &self,
+        since: SimTime,
+        has_cut: bool,
+        selects: impl Fn(usize) -> bool,
+    ) -> Option<usize> {
+        let mut faults = self.recording.faults.iter();
+        let is_candidate = |fault: &FaultPeriod| {
             let at = fault.period.start;
             let is_between = since <= at && Some(at) <= self.failed_at;
             fault.kind == "crash" && is_between && selects(fault.lanes[0])
-        })
+        };
+
+        match has_cut {
+            true => faults.rposition(is_candidate),
+            false => faults.position(is_candidate),
+        }
     }
 }

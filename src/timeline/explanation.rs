@@ -231,7 +231,7 @@ impl<'a> Explanation<'a> {
         }
 
         if outcome.program.is_some() {
-            let fault = explanation.name_erasing_fault(outcome.find_workload_violation());
+            let fault = explanation.name_erasing_fault(outcome);
 
             // The read alone shows only where the violation surfaced.
             explanation.is_cause_known &= !is_lone_sum || fault.is_some();
