@@ -35,6 +35,9 @@ const MAX_TESTED_FAULTS: usize = 20;
 pub(crate) struct Ablation {
     /// Number of the [`OTHER_SEEDS`] with which the shrunk scenario fails for the same reason.
     pub(crate) failing_seeds: Option<u64>,
+    /// True for real servers, whose other seeds would take longer than the search.
+    #[serde(skip)]
+    pub(crate) omits_other_seeds: bool,
     /// Number of different digests among the runs of these seeds.
     pub(crate) distinct_runs: Option<usize>,
     /// The number of failing seeds without the pinned deliveries and draws, if the scenario has any.
@@ -82,7 +85,12 @@ impl Ablation {
 
         let faults = measure_faults(search, unpinned, budget);
         let needs_preemption = measure_preemption(search, unpinned);
-        let other_seeds = measure_other_seeds(search, shrunk, &shrunk.draft, budget);
+
+        let omits_other_seeds = shrunk.scenario.servers().is_some();
+        let other_seeds = match omits_other_seeds {
+            true => None,
+            false => measure_other_seeds(search, shrunk, &shrunk.draft, budget),
+        };
         let without_pins = match shrunk.size.count_pins() {
             0 => None,
             _ => measure_other_seeds(search, shrunk, &shrunk.draft.without_pins(), budget),
@@ -91,6 +99,7 @@ impl Ablation {
         Ablation {
             faults,
             needs_preemption,
+            omits_other_seeds,
             failing_seeds: other_seeds.as_ref().map(|runs| runs.failing),
             distinct_runs: other_seeds.map(|runs| runs.digests.len()),
             failing_seeds_without_pins: without_pins.map(|runs| runs.failing),

@@ -62,7 +62,13 @@ fn describe_healing(case: &Case) -> String {
     };
 
     let at = healing.at.since(SimTime::ZERO);
-    if healing.core.is_zero() {
+    if case.cut_at.is_some() {
+        let has_others = case.draft.list_faults().count() + case.random_faults.len() > 0;
+        match has_others {
+            true => format!(" The other faults end at {at}."),
+            false => String::new(),
+        }
+    } else if healing.core.is_zero() {
         format!(" All faults end at {at}.")
     } else {
         format!(" All faults end at {at}, but `liveness.core` may then cut off a minority.")

@@ -105,6 +105,9 @@ impl ShrunkScenario {
             Some(count) => {
                 format!("The shrunk scenario also fails with {count} of {OTHER_SEEDS} other seeds.")
             }
+            None if ablation.omits_other_seeds => {
+                "A sweep of the shrunk scenario shows how many other seeds fail.".to_owned()
+            }
             None => "The search ended before it could try other seeds.".to_owned(),
         };
 

@@ -115,6 +115,18 @@ fn failing_cut_replays_and_is_explained() {
     );
 }
 
+/// The first crash follows the write too, but the cut in its recovery loses it.
+#[test]
+fn explanation_blames_the_cut_and_no_earlier_crash() {
+    let crash = "faults = [{ kind = 'crash', target = 0, at = '30ms', for = '1ms' }]";
+    let top = format!("{SHORT}\n{crash}\nseed = '1+cut3'");
+    let folder = write_scenario("g-set", "rewrites-in-recovery", &top, "");
+
+    let text = folder.atropos("run test.toml").with(1).unwrapped();
+    assert!(text.contains("a crash erased"), "{text}");
+    assert!(!text.contains("At 0.03s, a crash erased"), "{text}");
+}
+
 #[test]
 #[ignore = "slow tier"]
 fn trials_depend_on_no_thread_and_no_shard() {
@@ -163,7 +175,12 @@ fn shrink_keeps_only_the_cut() {
         assert_eq!(report["shrunk"]["faults"], 1, "{report:#}");
 
         let path = report["file"].as_str().unwrap();
-        assert!(folder.read(path).contains("+cut"));
+        let text = folder.read(path);
+        assert!(
+            text.contains("+cut") && !text.contains("faults end"),
+            "{text}"
+        );
+        assert!(report["ablation"]["failing_seeds"].is_null());
         folder.atropos(&format!("run {path}")).with(0);
     }
 }
