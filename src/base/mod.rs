@@ -11,6 +11,7 @@
 //! * [`keys`] declares the settings, checks, planted bugs and admin commands of a protocol.
 
 mod ballot;
+mod complaint;
 mod digest;
 mod distributions;
 mod fate;
@@ -45,6 +46,7 @@ mod time;
 mod trial_cut;
 
 pub use ballot::Ballot;
+pub(crate) use complaint::{Complaint, find_form};
 pub use digest::{DIGEST_SCHEME, Digest};
 pub(crate) use fate::mix_bits;
 pub use fate::{HashRng, LinkRngSeed, NetworkRngSeed};

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::base::{Digest, ForkedSeed, Survivors, TrialCut, pluralize};
+use crate::base::{Complaint, Digest, ForkedSeed, Survivors, TrialCut, pluralize};
 
 thread_local! {
     static ORDER: RefCell<Option<TrialOrder>> = const { RefCell::new(None) };
@@ -35,8 +35,9 @@ pub(crate) struct TrialOrder {
 /// A known failure, which the trials look for in a similar run.
 #[derive(Clone, Debug)]
 pub(crate) struct TrialFocus {
-    /// Other kinds of failure do not count.
+    /// Failures of another kind, or with another complaint, do not count.
     pub(crate) failure_kind: String,
+    pub(crate) complaint: Complaint,
     /// Similar states come first. The list is empty if the failure had no trial cut.
     pub(crate) cuts: Vec<(CrashKind, Survivors)>,
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use super::Part;
 use super::{ObservationId, Subject};
-use crate::base::{NodeId, SimTime};
+use crate::base::{Complaint, NodeId, SimTime};
 
 /// Why a check found a violation. Rewording the message of the violation does not change its cause.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -32,6 +32,8 @@ pub struct Cause {
     pub(crate) audited_at: Option<SimTime>,
     /// True if real servers have failed before the run began, so that none of its events is the cause.
     pub(crate) precedes_run: bool,
+    /// What a failed program has logged about its failure.
+    pub(crate) complaint: Complaint,
 }
 
 impl Cause {
@@ -49,6 +51,7 @@ impl Cause {
             states: None,
             audited_at: None,
             precedes_run: false,
+            complaint: Complaint::default(),
         }
     }
 
@@ -128,6 +131,7 @@ struct EvidenceParts {
     part: Option<Part>,
     states: Option<[u64; 2]>,
     audited_at: Option<SimTime>,
+    complaint: Complaint,
 }
 
 impl Evidence {
@@ -179,6 +183,12 @@ impl Evidence {
         self
     }
 
+    #[cfg_attr(not(feature = "program"), expect(dead_code))]
+    pub(crate) fn with_complaint(mut self, complaint: Complaint) -> Self {
+        self.0.complaint = complaint;
+        self
+    }
+
     pub(crate) fn into_message_and_cause(self, check: &'static str) -> (String, Cause) {
         let EvidenceParts {
             kind,
@@ -188,6 +198,7 @@ impl Evidence {
             part,
             states,
             audited_at,
+            complaint,
         } = *self.0;
 
         let cause = Cause {
@@ -196,6 +207,7 @@ impl Evidence {
             part,
             states,
             audited_at,
+            complaint,
             ..Cause::new(check, kind.unwrap_or(check))
         };
         (message, cause)
@@ -214,6 +226,7 @@ impl From<String> for Evidence {
             part: None,
             states: None,
             audited_at: None,
+            complaint: Complaint::default(),
         }))
     }
 }

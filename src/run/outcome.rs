@@ -10,7 +10,7 @@ use super::{
     OutagePeriod, PartialOutages, ProgramReport, ProtocolMistake, ReachedState,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime, pluralize};
+use crate::base::{Complaint, Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime, pluralize};
 use crate::check::transactions::Anomaly;
 use crate::check::{
     CheckInput, CheckReport, Durability, Measure, Outage, Report, SelectedModel, Staleness, Verdict,
@@ -218,6 +218,13 @@ impl Outcome {
             Some(cause) => Cause::name_failure_kind(cause),
             None => violation.name.to_owned(),
         })
+    }
+
+    pub(crate) fn find_complaint(&self) -> Complaint {
+        let cause = self.cause();
+        cause
+            .map(|cause| cause.complaint.clone())
+            .unwrap_or_default()
     }
 
     /// Adds the cause of a violation. The caller finds the place of the result in `checks`.

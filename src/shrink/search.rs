@@ -20,7 +20,9 @@ use super::random_faults::{RandomFault, list_random_faults};
 use super::stalls::move_end_of_faults;
 use super::{Environment, Progress};
 use crate::base::keys::{SettingValue, Settings, Target};
-use crate::base::{Digest, ForkedSeed, Latency, Seed, SimDuration, SimTime, Survivors, TrialCut};
+use crate::base::{
+    Complaint, Digest, ForkedSeed, Latency, Seed, SimDuration, SimTime, Survivors, TrialCut,
+};
 use crate::engine::{InjectionLog, ModelRun};
 use crate::faults::{CrashKind, TrialFocus, TrialOrder};
 use crate::run::{CheckResult, FaultOccurrence, Outcome, Watcher};
@@ -218,6 +220,8 @@ pub(super) struct Search<'a> {
     pub(super) interrupt: Interrupt,
     /// The result of [`Outcome::name_failure`] for the original run. Every case has this reason.
     reason: String,
+    /// That of the original run. Every case has a similar one.
+    complaint: Complaint,
     /// True if the original run passes without its planted bugs. All variants must then pass
     /// without them too.
     has_control: bool,
@@ -287,6 +291,7 @@ impl<'a> Search<'a> {
             environment,
             interrupt: environment.interrupt.clone(),
             reason: outcome.name_failure()?,
+            complaint: outcome.find_complaint(),
             has_control: false,
             is_last_step: false,
             exceeds_disk_limit: false,
@@ -357,6 +362,7 @@ impl<'a> Search<'a> {
             max_suspects: 1,
             focus: Some(TrialFocus {
                 failure_kind: self.reason.clone(),
+                complaint: self.complaint.clone(),
                 cuts,
             }),
             listener: None,
@@ -382,9 +388,8 @@ impl<'a> Search<'a> {
             return false;
         }
 
-        outcome
-            .name_failure()
-            .is_some_and(|reason| reason == self.reason)
+        outcome.name_failure().as_ref() == Some(&self.reason)
+            && outcome.find_complaint().is_like(&self.complaint)
     }
 
     pub(super) fn record_injections(&self, scenario: &Scenario, seed: &ForkedSeed) -> InjectionLog {

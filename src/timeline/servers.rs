@@ -9,7 +9,7 @@ use super::explanation::{Explanation, Subject, format_time, quote};
 use super::operations::PlacedOperation;
 use super::recording::{Delivery, Message, Observation, Recording};
 use crate::base::long_text::escape_terminal_controls;
-use crate::base::{Digest, NodeId, Seed, SimTime, pluralize};
+use crate::base::{Digest, NodeId, Seed, SimTime, find_form, pluralize};
 use crate::guest::{FileDamage, Mention, NodeLog, Severity};
 use crate::monitor::ObservationMeaning;
 use crate::run::{Outcome, Watcher, unfold};
@@ -424,12 +424,4 @@ fn take_alarms<'a>(
 
 fn is_delivered_data(message: &Message) -> bool {
     message.kind == DATA && matches!(message.delivery, Delivery::Handled { .. })
-}
-
-/// Words with digits are times, ids and addresses. A line of JSON has few spaces.
-fn find_form(line: &str) -> String {
-    let words = line.split(|c: char| c.is_whitespace() || c == '"');
-    words
-        .filter(|word| !word.contains(|c: char| c.is_ascii_digit()))
-        .collect()
 }

@@ -295,7 +295,11 @@ impl Monitor<Observation> for ProgramMonitor {
             }
             Observation::Failed(failure) => {
                 let message = self.describe_failure(node, failure);
-                let evidence = Evidence::new(failure.kind(), message).with_nodes([node]);
+                let complaint = self.tails[node.index()].list_alarms().into_iter().collect();
+
+                let evidence = Evidence::new(failure.kind(), message)
+                    .with_nodes([node])
+                    .with_complaint(complaint);
                 self.violations.record(at, PROGRAM, Err(evidence));
             }
         }

@@ -140,7 +140,7 @@ impl StderrTail {
         lines.filter_map(|line| damage.find_mention(line)).max()
     }
 
-    fn list_alarms(&self) -> Vec<&str> {
+    pub(super) fn list_alarms(&self) -> Vec<&str> {
         let is_recent = self.time <= self.alarms.time + MAX_AGE_OF_ALARM;
         let lines = self.alarms.lines.iter().filter(|_| is_recent);
         lines.map(String::as_str).collect()

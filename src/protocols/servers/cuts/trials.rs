@@ -6,7 +6,7 @@ use std::rc::Rc;
 use super::points::ClusterCopy;
 use super::recording::{Past, Recording, Sampling};
 use super::states::StateWalk;
-use crate::base::{Draw, RandomStream, RandomStreamId, Seed, Survivors, TrialCut};
+use crate::base::{Complaint, Draw, RandomStream, RandomStreamId, Seed, Survivors, TrialCut};
 use crate::faults::{Coverage, CrashKind, TrialAccount, TrialOrder};
 use crate::guest::{DiskStop, ServerConfig, Transcript};
 
@@ -80,6 +80,7 @@ pub(in crate::protocols::servers) enum TrialResult {
     Passed,
     Failed {
         kind: String,
+        complaint: Complaint,
         /// True if a server has exited or does not answer.
         is_outage: bool,
     },
@@ -398,8 +399,11 @@ impl Trials {
             } if focus.is_none() && !self.is_crash_test => {
                 self.outages.push(trial.cuts.clone());
             }
-            TrialResult::Failed { kind, .. }
-                if focus.is_none_or(|focus| focus.failure_kind == *kind) =>
+            TrialResult::Failed {
+                kind, complaint, ..
+            } if focus.is_none_or(|focus| {
+                focus.failure_kind == *kind && focus.complaint.is_like(complaint)
+            }) =>
             {
                 account.suspects.push(trial.cuts.clone());
             }

@@ -241,6 +241,7 @@ impl Recovery<'_> {
             let has_exited = (outcome.violation()).is_some_and(|check| check.name == PROGRAM_CHECK);
             TrialResult::Failed {
                 kind: outcome.name_failure().unwrap_or_default(),
+                complaint: outcome.find_complaint(),
                 is_outage: has_exited || is_silent,
             }
         } else if is_cut_short(outcome) || !has_read {

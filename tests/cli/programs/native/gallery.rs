@@ -110,6 +110,11 @@ fn serve_connection(mut stream: &TcpStream, server: &Mutex<Server>) -> io::Resul
     }
 }
 
+fn fail(reason: &str) {
+    eprintln!("ERROR: {reason}");
+    std::process::exit(1);
+}
+
 impl Server {
     fn recover(workload: &str, switch: &str) -> io::Result<Self> {
         let mut file = (File::options().create(true).read(true).append(true)).open("log")?;
@@ -129,6 +134,11 @@ impl Server {
             "syncs-late-and-exits" if !text.lines().count().is_multiple_of(4) => {
                 std::process::exit(1);
             }
+            "refuses-short-and-long-logs" => match text.lines().count() {
+                1..3 => fail("the log is too short"),
+                3..6 => {}
+                _ => fail("the log is too long"),
+            },
             "hangs-in-recovery" => sleep(Duration::from_secs(3_600)),
             "rewrites-in-recovery" => {
                 file.set_len(0)?;

@@ -186,6 +186,19 @@ fn shrink_keeps_only_the_cut() {
 }
 
 #[test]
+#[ignore = "slow tier"]
+fn shrink_keeps_the_complaint_of_a_server() {
+    let top = format!("{SHORT}\nseed = '0+cut8'");
+    let folder = write_scenario("g-set", "refuses-short-and-long-logs", &top, "");
+
+    let report = parse_results(&folder.atropos("shrink test.toml --effort 3 --json").with(0));
+    let path = report["file"].as_str().unwrap();
+
+    let text = folder.atropos(&format!("run {path}")).with(0).unwrapped();
+    assert!(text.contains("the log is too long"), "{text}");
+}
+
+#[test]
 fn cut_keeps_to_max_down() {
     for (max_down, crashes) in [(3, 3), (1, 1)] {
         let servers = "processes = ['{{ bin }} serve']\nverify_determinism = false";
