@@ -256,7 +256,14 @@ impl InstanceMonitor {
             "{node} commits {decision:?} in instance {id:?}, but only {count} of {nodes} nodes \
              {action}"
         );
-        Err(Evidence::new("missing-acceptance", message).with_nodes([node]))
+        let vote = self.earlier.find_first(|_, event| match *event {
+            Event::PreAccepted { id: own } => own == id && matches!(path, Path::Fast),
+            Event::Accepted { id: own, .. } => own == id && !matches!(path, Path::Fast),
+            _ => false,
+        });
+
+        let evidence = Evidence::new("missing-acceptance", message);
+        Err(evidence.with_nodes([node]).with_clash(vote))
     }
 
     fn check_agreement(
