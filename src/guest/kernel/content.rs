@@ -10,9 +10,9 @@ pub(super) static ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
 #[derive(Clone, Default)]
 pub(super) struct Content {
     pub(super) size: u64,
-    /// By their offsets. All bytes from `size` on are 0. All copies of a prepared disk share
+    /// By their offsets. All bytes from `size` on are 0. All copies of a disk share the files and
     /// the pages that they have not changed.
-    pages: BTreeMap<u64, Arc<[u8; PAGE_BYTES as usize]>>,
+    pages: Arc<BTreeMap<u64, Arc<[u8; PAGE_BYTES as usize]>>>,
 }
 
 impl Content {
@@ -21,24 +21,28 @@ impl Content {
 
         for (offset, piece) in split_at_units(offset, bytes, PAGE_BYTES) {
             let start = offset % PAGE_BYTES;
-            let page = self.pages.entry(offset - start);
+            let page = Arc::make_mut(&mut self.pages).entry(offset - start);
             let page = page.or_insert_with(|| Arc::new([0; PAGE_BYTES as usize]));
             Arc::make_mut(page)[start as usize..][..piece.len()].copy_from_slice(piece);
         }
     }
 
     pub(super) fn resize(&mut self, size: u64) {
-        self.size = size;
-        self.pages.split_off(&size);
+        if std::mem::replace(&mut self.size, size) <= size {
+            return;
+        }
 
-        if let Some(page) = self.pages.get_mut(&(size - size % PAGE_BYTES)) {
+        let pages = Arc::make_mut(&mut self.pages);
+        pages.split_off(&size);
+
+        if let Some(page) = pages.get_mut(&(size - size % PAGE_BYTES)) {
             Arc::make_mut(page)[(size % PAGE_BYTES) as usize..].fill(0);
         }
     }
 
     /// A quick test for equal content, which misses equal pages that were written apart.
     pub(super) fn shares_all_pages(&self, other: &Content) -> bool {
-        let mut pairs = self.pages.iter().zip(&other.pages);
+        let mut pairs = self.pages.iter().zip(other.pages.iter());
 
         (self.size, self.pages.len()) == (other.size, other.pages.len())
             && pairs.all(|(own, other)| own.0 == other.0 && Arc::ptr_eq(own.1, other.1))
