@@ -38,6 +38,12 @@ impl TrialCut {
         }
     }
 
+    /// True for a power cut that loses all that is unsynced.
+    #[cfg_attr(not(feature = "servers"), expect(dead_code))]
+    pub(crate) fn keeps_fewest(self) -> bool {
+        matches!(self, TrialCut::Power { survivors, .. } if survivors == Survivors::FEWEST)
+    }
+
     /// True if `text` can be no other part of a seed.
     pub(super) fn is_meant_by(text: &str) -> bool {
         text.starts_with("cut") || text.starts_with("kill")

@@ -116,6 +116,10 @@ struct Pending {
 enum Phase {
     Setup,
     Workload,
+    /// From the start of the hosts after a trial cut to the reads, with the number of remaining writes.
+    AfterCut {
+        writes: u32,
+    },
     Recovery,
     FinalReads,
 }
@@ -308,6 +312,7 @@ impl Client<ProgramNode> for MaelstromClient {
                 let operation = self.draw_operation(ctx);
                 self.invoke(operation, ctx);
             }
+            Phase::AfterCut { writes } => self.continue_after_cut(writes, ctx),
             Phase::Recovery => self.start_final_reads(ctx),
             Phase::FinalReads => self.invoke(Operation::Poll, ctx),
         }
@@ -595,6 +600,13 @@ impl MaelstromClient {
 
         match operation {
             _ if is_stopped => {}
+            _ if matches!(self.phase, Phase::AfterCut { .. }) => {
+                let pause = match kind {
+                    Kind::Ok => SimDuration::ZERO,
+                    _ => FINAL_READ_PAUSE,
+                };
+                ctx.set_timer(NEXT_OPERATION, pause);
+            }
             _ if !self.last_operations.is_empty() => {
                 self.continue_last_operations(kind == Kind::Ok, ctx);
             }

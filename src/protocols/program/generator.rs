@@ -332,6 +332,48 @@ impl Generator {
         }
     }
 
+    /// Returns a write that hides no loss of an earlier one, or `None` if the workload has none.
+    pub(super) fn create_write_after_cut(&mut self) -> Option<Operation> {
+        use MaelstromWorkload as Workload;
+
+        let write_new_key = |f, key| {
+            let value = Some(1);
+            Operation::Transaction(vec![Step { f, key, value }])
+        };
+
+        Some(match self.config.workload {
+            Workload::Echo | Workload::UniqueIds | Workload::Test => return None,
+            Workload::Broadcast => Operation::Broadcast(self.take_element()),
+            Workload::GSet => Operation::AddElement(self.take_element()),
+            Workload::GCounter | Workload::PnCounter => Operation::AddDelta(1),
+            Workload::Queue => Operation::Enqueue(self.take_element()),
+            Workload::Watch => self.create_put(),
+            Workload::TxnListAppend => write_new_key("append", self.take_key()),
+            Workload::TxnRwRegister => write_new_key("w", self.take_key()),
+            Workload::LinKv => Operation::Write {
+                key: self.take_key(),
+                value: 1,
+            },
+            Workload::Map => Operation::Store {
+                key: self.take_key(),
+                value: self.take_element(),
+            },
+            Workload::Bank => Operation::Transfer {
+                from: 0,
+                to: 1,
+                amount: 1,
+            },
+            Workload::Kafka => {
+                let active = &mut self.keys[0];
+                active.uses += 1;
+                Operation::Send {
+                    key: active.key.to_string(),
+                    message: active.uses.into(),
+                }
+            }
+        })
+    }
+
     /// Returns what `reader` asks after a trial cut, in a workload without final reads. The result is
     /// never empty.
     pub(super) fn list_last_operations(&self, reader: ClientId, readers: u32) -> Vec<Operation> {
@@ -416,9 +458,13 @@ impl Generator {
         self.next_element - 1
     }
 
-    fn replace_key(&mut self, slot: usize) {
-        self.keys[slot] = ActiveKey::new(self.next_key);
+    fn take_key(&mut self) -> i64 {
         self.next_key += 1;
+        self.next_key - 1
+    }
+
+    fn replace_key(&mut self, slot: usize) {
+        self.keys[slot] = ActiveKey::new(self.take_key());
     }
 
     /// The first half of a group only reads, so that reads continue while writes time out.

@@ -1,4 +1,5 @@
-//! What the clients of real servers do after a trial cut: they give up their operations, and read all keys.
+//! What the clients of real servers do after a trial cut: they give up their operations, write a little,
+//! and read all keys.
 
 use super::{
     ClientPool, Context, FINAL_READ_PAUSE, MaelstromClient, NEXT_OPERATION, Phase, TIMEOUT,
@@ -6,10 +7,14 @@ use super::{
 use crate::base::{ClientId, SimDuration, SimTime};
 use crate::history::{Event, Function, Kind};
 use crate::protocols::program::consumer::record_send;
-use crate::protocols::program::generator::Generator;
+use crate::protocols::program::generator::{Generator, Operation};
 use crate::protocols::program::responses::Answer;
 use crate::protocols::program::watcher::Watcher;
 use crate::workload::{MaelstromWorkload, OperationClass};
+
+/// A recovery can leave a log whose next records the next recovery drops. A second cut shows that
+/// if it comes at the sync of a write, and an earlier one was acknowledged.
+const WRITES_OF_READER: u32 = 3;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -17,6 +22,10 @@ pub(super) enum Stage {
     /// The hosts are down. Their last answers still arrive, but no operation begins.
     Stopped,
     AfterCut {
+        /// No write begins from this time on, so the reads keep half of theirs.
+        end_of_writes: SimTime,
+        /// The time from the start of the hosts, and from that of each write, to the reads.
+        wait: SimDuration,
         /// Failed reads are repeated until this time.
         deadline: SimTime,
         /// The process of the client 0. All earlier ones are lower.
@@ -93,7 +102,8 @@ impl ClientPool {
     ) -> SimTime {
         // The other workloads are never allowed a stale read, and a test cannot wait for its servers.
         let waits = self.workload.has_final_reads() || self.workload == MaelstromWorkload::Test;
-        self.final_reads = if waits { now + recovery } else { now };
+        let wait = if waits { recovery } else { SimDuration::ZERO };
+        self.final_reads = now + wait;
 
         // Each client can still give up one operation, and so takes one more process.
         let clients = u64::from(self.clients.max(1));
@@ -102,6 +112,8 @@ impl ClientPool {
 
         let deadline = self.final_reads + timeout;
         self.stage = Stage::AfterCut {
+            end_of_writes: now + SimDuration::from_ns(timeout.as_ns() / 2),
+            wait,
             deadline,
             first_process,
         };
@@ -121,6 +133,25 @@ impl ClientPool {
     fn count_readers(&self) -> u32 {
         self.clients.min(self.nodes)
     }
+
+    /// Returns `None` if it is too late for a write, or the workload has none.
+    fn begin_write_after_cut(&mut self, now: SimTime) -> Option<Operation> {
+        let Stage::AfterCut {
+            end_of_writes,
+            wait,
+            ..
+        } = self.stage
+        else {
+            return None;
+        };
+        if self.is_reading || now >= end_of_writes {
+            return None;
+        }
+
+        let write = self.generator.create_write_after_cut()?;
+        self.final_reads = now + wait;
+        Some(write)
+    }
 }
 
 impl MaelstromClient {
@@ -139,26 +170,48 @@ impl MaelstromClient {
     }
 
     pub(super) fn start_after_cut(&mut self, ctx: &mut Context) {
-        let pool = self.pool.borrow();
-        let Stage::AfterCut { first_process, .. } = pool.stage else {
+        let Stage::AfterCut { first_process, .. } = self.pool.borrow().stage else {
             return;
         };
 
         self.process = first_process + u64::from(ctx.id().0);
-        self.phase = Phase::Recovery;
+        self.phase = Phase::AfterCut {
+            writes: WRITES_OF_READER,
+        };
         self.final_reads = 0;
         self.has_stream = false;
+        self.last_operations.clear();
+
+        ctx.set_timer(NEXT_OPERATION, SimDuration::ZERO);
+    }
+
+    /// Begins the next of the remaining `writes`, or else the reads if their time has come.
+    pub(super) fn continue_after_cut(&mut self, writes: u32, ctx: &mut Context) {
+        let now = ctx.now();
+        let mut pool = self.pool.borrow_mut();
+
+        if writes > 0
+            && let Some(write) = pool.begin_write_after_cut(now)
+        {
+            drop(pool);
+            self.phase = Phase::AfterCut { writes: writes - 1 };
+            return self.invoke(write, ctx);
+        }
+
+        // The write of another client can delay the reads once more.
+        if now < pool.final_reads {
+            self.phase = Phase::AfterCut { writes: 0 };
+            return ctx.set_timer(NEXT_OPERATION, pool.final_reads.since(now));
+        }
 
         if !pool.workload.has_final_reads() {
             let readers = pool.count_readers();
-            self.last_operations = pool
-                .generator
-                .list_last_operations(ctx.id(), readers)
-                .into();
+            let operations = pool.generator.list_last_operations(ctx.id(), readers);
+            self.last_operations = operations.into();
         }
 
-        let now = ctx.now();
-        ctx.set_timer(NEXT_OPERATION, pool.final_reads.max(now).since(now));
+        drop(pool);
+        self.start_final_reads(ctx);
     }
 
     pub(super) fn invoke_last_operation(&mut self, ctx: &mut Context) {

@@ -9,6 +9,8 @@ use crate::guest::{DiskStop, NextSequence};
 /// Many sequences of draws leave the same state. After so many in a row, other points get a turn.
 const SEQUENCES_PER_TURN: u32 = 100;
 const MAX_REPEATED_DRAWS: u32 = 100;
+/// About one draw in five tears an append of two pages. Many points have no mixed state.
+const DRAWS_OF_MIXED_STATE: u32 = 12;
 
 /// Takes turns between the next sequence in order, which reaches all states, and a random one, which
 /// soon reaches very different ones.
@@ -35,6 +37,24 @@ impl StateWalk {
             is_alone,
             seen: BTreeSet::new(),
         }
+    }
+
+    /// Lets the first trial keep some of the unsynced changes and lose others, if the point has such a
+    /// state. Most random states keep all or nothing, and a recovery has no work with those.
+    pub(super) fn choose_mixed(&mut self, copy: &ClusterCopy) -> Option<Survivors> {
+        if self.preferred.is_some() || !self.is_random_next || !self.seen.is_empty() {
+            return None;
+        }
+
+        let hash = |stop| copy.read_disk().stop(stop).hash_changes();
+        let extremes = [DiskStop::PowerCut(Survivors::FEWEST), DiskStop::KEEPS_ALL].map(hash);
+
+        let mut draws = (0..DRAWS_OF_MIXED_STATE).map(|_| self.draw_survivors(copy));
+        let mixed = draws.find(|one| !extremes.contains(&hash(DiskStop::PowerCut(*one))))?;
+
+        self.visit(copy, mixed);
+        self.is_random_next = false;
+        Some(mixed)
     }
 
     /// True if the host of the point has no further state.
@@ -85,14 +105,18 @@ impl StateWalk {
         }
 
         let found = (0..MAX_REPEATED_DRAWS).find_map(|_| {
-            // Otherwise all points would make the same few choices.
-            self.last_seed += 1;
-            let survivors = Survivors::Random(Digest::of((copy.at, self.last_seed)) % 1_000_000);
+            let survivors = self.draw_survivors(copy);
             self.visit(copy, survivors).0.then_some(survivors)
         });
 
         self.has_drawn_enough = found.is_none();
         found
+    }
+
+    /// Without the time, all points would make the same few choices.
+    fn draw_survivors(&mut self, copy: &ClusterCopy) -> Survivors {
+        self.last_seed += 1;
+        Survivors::Random(Digest::of((copy.at, self.last_seed)) % 1_000_000)
     }
 
     /// Returns true for a new state, and the sequence that follows for the host of the point.

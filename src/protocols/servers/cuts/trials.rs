@@ -9,6 +9,7 @@ use super::states::StateWalk;
 use crate::base::{Complaint, Draw, RandomStream, RandomStreamId, Seed, Survivors, TrialCut};
 use crate::faults::{Coverage, CrashKind, TrialAccount, TrialOrder};
 use crate::guest::{DiskStop, ServerConfig, Transcript};
+use crate::history::Event;
 
 /// The default of `trial_cuts` in a crash test.
 const TRIALS_OF_CRASH_TEST: u64 = 2_000;
@@ -59,8 +60,8 @@ struct Candidate {
 enum Source {
     /// With the index of the point.
     Run(usize),
-    /// The recovery from this cut, in which the history has not grown.
-    Trial(TrialCut, Rc<Past>),
+    /// The recovery from this cut, with the workload before it and the events up to the point.
+    Trial(TrialCut, Rc<Past>, Vec<Event>),
 }
 
 /// One recovery to simulate.
@@ -73,6 +74,8 @@ pub(in crate::protocols::servers) struct Trial {
     pub(in crate::protocols::servers) lines: usize,
     /// If set, the points of the recovery are wanted.
     pub(in crate::protocols::servers) sampling: Option<Sampling>,
+    /// True if the state was chosen because it keeps only some unsynced changes.
+    is_mixed: bool,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -159,7 +162,7 @@ impl Trials {
         simulator: &mut dyn TrialSimulator,
     ) -> TrialAccount {
         self.account.points = recording.points.len() as u64;
-        self.add_points(&mut recording, Source::Run);
+        self.add_points(&mut recording, None);
 
         let mut idle_turns = 0;
         let coverage = loop {
@@ -189,11 +192,13 @@ impl Trials {
 
             self.count_trial(&trial, kind, &result, events);
             if let Some(mut recovery) = recovery.filter(|_| result == TrialResult::Passed) {
-                let source = Source::Trial(trial.cuts[0], trial.past);
-                self.add_points(&mut recovery, |_| source.clone());
+                self.add_points(&mut recovery, Some(&trial));
             }
         };
 
+        // Many servers refuse a torn file, which would hide that one refuses what it has synced.
+        self.outages
+            .sort_by_key(|cuts| !cuts.last().is_some_and(|cut| cut.keeps_fewest()));
         self.account.suspects.append(&mut self.outages);
         self.account.suspects.truncate(self.order.max_suspects);
 
@@ -212,11 +217,13 @@ impl Trials {
         }
     }
 
-    fn add_points(&mut self, recording: &mut Recording, find_source: impl Fn(usize) -> Source) {
+    /// `recording` is that of `trial`, or else that of the run.
+    fn add_points(&mut self, recording: &mut Recording, trial: Option<&Trial>) {
         let kinds = recording.list_kinds();
         let mut earlier_kills = 0;
 
-        for (index, (kind, point)) in kinds.into_iter().zip(&mut recording.points).enumerate() {
+        for (index, kind) in kinds.into_iter().enumerate() {
+            let point = &mut recording.points[index];
             self.account.passed_kinds.insert(kind.hash());
             let preferred = self.find_focus(kind.depth).map(|(_, survivors)| *survivors);
 
@@ -236,12 +243,22 @@ impl Trials {
 
             if self.has_power_cuts {
                 let is_random_next = !self.is_crash_test && self.random.below(2) == 0;
-                group.candidates.push_back(Candidate {
-                    point: point.number,
+                let follow = |Trial { cuts, past, .. }: &Trial| {
+                    Source::Trial(cuts[0], Rc::clone(past), recording.cut_history(index))
+                };
+
+                let candidate = Candidate {
+                    point: recording.points[index].number,
                     copy: Rc::clone(&copy),
-                    source: find_source(index),
+                    source: trial.map_or(Source::Run(index), follow),
                     states: StateWalk::new(preferred, is_random_next, self.is_alone),
-                });
+                };
+
+                // A recovery that had something to repair is the first to be cut again.
+                match trial.is_some_and(|trial| trial.is_mixed) {
+                    true => group.candidates.push_front(candidate),
+                    false => group.candidates.push_back(candidate),
+                }
             }
 
             if self.is_crash_test {
@@ -296,6 +313,7 @@ impl Trials {
             past: Rc::new(past),
             lines: kill.lines,
             sampling: None,
+            is_mixed: false,
             copy,
         })
     }
@@ -311,7 +329,9 @@ impl Trials {
                 .pop_front()
                 .expect("the group has a candidate");
 
-            let Some(survivors) = candidate.states.choose_next(&candidate.copy) else {
+            let mixed = candidate.states.choose_mixed(&candidate.copy);
+            let Some(survivors) = mixed.or_else(|| candidate.states.choose_next(&candidate.copy))
+            else {
                 if candidate.states.has_more_sequences() {
                     group.trials += 1;
                     group.candidates.push_back(candidate);
@@ -328,20 +348,20 @@ impl Trials {
             group.candidates.push_back(candidate);
 
             let cut = TrialCut::Power { point, survivors };
-            let (cuts, past) = match source {
-                Source::Trial(first, past) => (vec![first, cut], past),
-                Source::Run(index) => {
-                    let history = recording.cut_history(index);
-                    let progress = copy.progress.clone();
-                    (vec![cut], Rc::new(Past { history, progress }))
+            let (cuts, history) = match source {
+                Source::Run(index) => (vec![cut], recording.cut_history(index)),
+                Source::Trial(first, past, later) => {
+                    (vec![first, cut], [&past.history[..], &later].concat())
                 }
             };
+            let progress = copy.progress.clone();
 
             let trial = Trial {
                 sampling: self.sample_recovery(cuts.len()),
+                is_mixed: mixed.is_some(),
                 cuts,
                 stop: DiskStop::PowerCut(survivors),
-                past,
+                past: Rc::new(Past { history, progress }),
                 lines: copy.lines,
                 copy,
             };

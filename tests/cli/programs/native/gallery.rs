@@ -140,6 +140,8 @@ impl Server {
                 _ => fail("the log is too long"),
             },
             "hangs-in-recovery" => sleep(Duration::from_secs(3_600)),
+            // The next recovery takes this byte for the end of the log.
+            "leaves-gap-in-recovery" => file.write_all(b"\0")?,
             "rewrites-in-recovery" => {
                 file.set_len(0)?;
                 file.sync_all()?;

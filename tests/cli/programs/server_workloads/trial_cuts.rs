@@ -75,6 +75,35 @@ fn frequent_exit_hides_no_loss() {
 }
 
 #[test]
+fn exit_after_a_plain_loss_is_reported_first() {
+    let folder = create_gallery("g-set", "exits-in-recovery", 8);
+
+    for seed in 0..4 {
+        let ended = folder.atropos(&format!("run test.toml --seed {seed} --json"));
+        let results = parse_results(&ended.with(1));
+        assert!(!results["seed"].as_str().unwrap().contains(['r', '.']));
+    }
+}
+
+/// Half of the first trials at a point are random, and only one random state in three is torn.
+#[test]
+#[ignore = "slow tier"]
+fn first_random_state_of_a_point_is_torn() {
+    let script = "[ -s f ] && ! cmp -s f whole && exit 1; \
+                  seq 1500 >whole; : >f; sync; sleep 0.2; cat whole >>f; sync f; sleep 999";
+    let folder = create_gallery("echo", "", 1);
+
+    let text = folder.read("test.toml");
+    let processes = format!("processes = [\"sh -c '{script}'\", ");
+    folder.write("test.toml", text.replace("processes = [", &processes));
+
+    folder.atropos("sweep test.toml --seeds 0..40").with(1);
+    let table = folder.read("results/test/sweep.csv");
+    let count = table.matches(",invalid,").count();
+    assert!(count >= 15, "{count}");
+}
+
+#[test]
 fn server_that_has_never_served_is_not_blamed() {
     let keys = "trial_cuts = 2\nready_timeout = '1s'\nawait_ready = false";
     let results = run(&write_scenario("lin-kv", "refuses-all", SHORT, keys), 3);
@@ -87,6 +116,14 @@ fn second_cut_interrupts_the_recovery() {
 
     assert_eq!(results["program"]["failure_kind"], "workload/lost");
     assert_eq!(count_cuts(&results), 2);
+}
+
+#[test]
+fn second_cut_follows_the_writes_after_the_first() {
+    for workload in ["g-set", "lin-kv"] {
+        let results = run(&create_gallery(workload, "leaves-gap-in-recovery", 24), 1);
+        assert_eq!(count_cuts(&results), 2, "{workload}");
+    }
 }
 
 #[test]
