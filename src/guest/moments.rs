@@ -15,6 +15,7 @@ pub(crate) const ALL: &[Moment] = &[
     SYNCS_RARE_FILE,
     FORKS,
     COMPLETES,
+    SYNCS_BULK,
 ];
 
 pub(crate) const LEADS: Moment = Moment {
@@ -52,6 +53,10 @@ pub(crate) const ANSWERS_UNSYNCED: Moment = Moment {
 pub(crate) const SYNCS_RARE_FILE: Moment = Moment {
     name: "syncs-rare-file",
     doc: "A server begins to sync the writes of a file that is not among its last four, as in a checkpoint.",
+};
+pub(crate) const SYNCS_BULK: Moment = Moment {
+    name: "syncs-bulk",
+    doc: "As `syncs-rare-file`, with writes of more than 16 KiB.",
 };
 pub(crate) const FORKS: Moment = Moment {
     name: "forks",

@@ -26,6 +26,8 @@ use crate::guest::wire::{
 pub(super) const MODE_OF_FOLDER: u32 = S_IFDIR | 0o755;
 /// A commit can sync a few files in turn, such as a journal and a database.
 const RECENT_SYNCS: usize = 4;
+/// A checkpoint syncs many files with a page or two of bookkeeping, and a few with the data.
+const MAX_BYTES_OF_BOOKKEEPING: usize = 16 << 10;
 
 pub(in crate::guest) struct Disk {
     pub(super) files: FileSystem,
@@ -48,7 +50,9 @@ pub(crate) enum DiskEvent {
     /// The owner of the host must end the syncs in the order of these events.
     Sync(String),
     /// Follows the `Sync` of a changed file that no recent sync had.
-    RareSync,
+    RareSync {
+        is_bulk: bool,
+    },
     NoSpace(String),
     Created,
     Renamed,
@@ -523,7 +527,8 @@ impl Disk {
 
                 if !file.unsynced.is_empty() {
                     if !self.recently_synced.contains(id) {
-                        self.events.push(DiskEvent::RareSync);
+                        let is_bulk = file.unsynced.count_bytes() > MAX_BYTES_OF_BOOKKEEPING;
+                        self.events.push(DiskEvent::RareSync { is_bulk });
                     }
                     self.recently_synced.push_front(*id);
                     self.recently_synced.truncate(RECENT_SYNCS);

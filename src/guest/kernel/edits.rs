@@ -59,6 +59,15 @@ impl Edits {
         self.0.is_empty()
     }
 
+    /// Returns the sum of the sizes of all writes.
+    pub(super) fn count_bytes(&self) -> usize {
+        let count = |edit: &Change<Edit>| match &edit.what {
+            Edit::Write { bytes, .. } => bytes.len(),
+            _ => 0,
+        };
+        self.0.iter().map(count).sum()
+    }
+
     /// Adds the edit behind all others that have no higher number.
     pub(super) fn insert(&mut self, edit: Change<Edit>) {
         self.0.insert(self.count_until(edit.number), edit);

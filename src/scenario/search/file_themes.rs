@@ -12,7 +12,7 @@ use crate::base::keys::{Moment, MomentCondition, SettingValue, Target};
 use crate::base::{Draw, Latency, NodeId, Probability, SimDuration, SimTime, choose_item};
 use crate::guest::moments::{
     ANSWERS, ANSWERS_UNSYNCED, COMPLETES, CREATES, FORKS, RECOVERS, RENAMES, SYNCED, SYNCS,
-    SYNCS_RARE_FILE,
+    SYNCS_BULK, SYNCS_RARE_FILE,
 };
 use crate::guest::{BLOCK_CLIENTS, KILL_CHILD, SILENCE_CLIENTS};
 
@@ -35,6 +35,8 @@ const STOPS: [&str; 4] = ["crash", "crash", "crash", "kill"];
 const STEPS_OF_RECOVERY: [Moment; 3] = [RECOVERS, RECOVERS, SYNCS_RARE_FILE];
 const STEPS_OF_WRITES: [Moment; 5] = [ANSWERS_UNSYNCED, ANSWERS_UNSYNCED, ANSWERS, SYNCS, SYNCED];
 const STEPS_OF_MAINTENANCE: [Moment; 4] = [SYNCS_RARE_FILE, SYNCS_RARE_FILE, RENAMES, CREATES];
+/// A disk fails most often in the sync that writes most.
+const FAILING_SYNCS: [Moment; 3] = [SYNCS_RARE_FILE, SYNCS_BULK, SYNCS_BULK];
 const STEPS_BEFORE_SILENCE: [Moment; 6] = [ANSWERS, ANSWERS, SYNCS, FORKS, CREATES, RENAMES];
 
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +47,8 @@ pub(super) enum FileTheme {
     InterruptedMaintenance,
     /// Steps of such work fail or are slow, and the server goes on.
     FailingMaintenance,
+    /// Such work races with clients that hardly pause, and their many writes start it too.
+    BusyMaintenance,
     /// A command meets one failure, the operator repeats it, and then the power fails.
     RepeatedCommand,
     /// A host stops again while it recovers or catches up.
@@ -74,6 +78,7 @@ impl FileTheme {
                 can_stop_at(&STEPS_BEFORE_SILENCE) && swarm.may_select_fault_kind("admin")
             }
             FileTheme::FailingMaintenance => has_commands || has_failures,
+            FileTheme::BusyMaintenance => servers.can_speed_up_clients(swarm),
             FileTheme::RepeatedCommand => has_commands && has_failures,
         }
     }
@@ -90,7 +95,7 @@ impl FileTheme {
                 .set_toml_key("sync", SettingValue::Latency(MIN_SYNC.into()));
         }
 
-        if draw.swarm.may_select_fault_kind("torn") && draw.random_below(4) == 0 {
+        if draw.swarm.may_select_fault_kind("torn") && draw.flip_coin() {
             run_generator_of(draw, "torn");
         }
 
@@ -107,6 +112,11 @@ impl FileTheme {
                 sequence.repeat_with_period(TIME_OF_LONG_SEQUENCE, Sequence::stop_after_silence);
             }
             FileTheme::FailingMaintenance => sequence.let_maintenance_fail(),
+            FileTheme::BusyMaintenance => {
+                let mean = sequence.draw_duration(100, 600);
+                sequence.repeat_all_commands(mean);
+                servers.speed_up_clients(draw);
+            }
         }
     }
 }
@@ -319,23 +329,27 @@ impl<'a, 'b> Sequence<'a, 'b> {
         [chosen, others]
     }
 
-    fn let_maintenance_fail(&mut self) {
-        let mean = self.draw_duration(300, 1_500);
+    fn repeat_all_commands(&mut self, mean: SimDuration) {
         for name in self.commands.clone() {
             let min = SimDuration::ZERO;
             let every = SettingValue::Latency(Latency::Exponential { min, mean });
             self.push("admin", [("every", every), run(name), hit(Target::Random)]);
         }
+    }
+
+    fn let_maintenance_fail(&mut self) {
+        let mean = self.draw_duration(300, 1_000);
+        self.repeat_all_commands(mean);
 
         let Some((kind, moment, detail)) = self.choose_failure() else {
             return;
         };
 
         // Many servers stop at a failed sync, and would never get through their next start.
-        let chances = if kind == "fail_sync" {
-            [0.05, 0.2]
-        } else {
-            [0.3, 1.0]
+        let chances = match kind {
+            "fail_sync" if moment.name == SYNCS_BULK.name => [0.2, 0.5],
+            "fail_sync" => [0.05, 0.2],
+            _ => [0.3, 1.0],
         };
         let when = MomentCondition {
             chance: Probability::new(self.draw.choose(&chances)).expect("these are probabilities"),
@@ -360,7 +374,12 @@ impl<'a, 'b> Sequence<'a, 'b> {
             self.push("admin", [follow(after), run(name), hit(Target::Itself)]);
         }
 
-        let when = self.await_moment(moment, start, 10);
+        let occurrences = if moment.name == SYNCS_BULK.name {
+            2
+        } else {
+            10
+        };
+        let when = self.await_moment(moment, start, occurrences);
         self.push(kind, [wait_for(when), detail, hit(Target::Itself)]);
 
         let success = wait_for(self.await_moment(COMPLETES, start + pause, 1));
@@ -372,7 +391,11 @@ impl<'a, 'b> Sequence<'a, 'b> {
         let kind = choose_item(&mut self.draw.stream, &list_failures(self.draw.swarm))?;
         Some(match kind {
             "admin" => (kind, FORKS, run(KILL_CHILD)),
-            "fail_sync" => (kind, SYNCS_RARE_FILE, ("count", SettingValue::Count(1))),
+            "fail_sync" => (
+                kind,
+                self.choose_moment(&FAILING_SYNCS),
+                ("count", SettingValue::Count(1)),
+            ),
             _ => (
                 kind,
                 self.choose_moment(&STEPS_OF_MAINTENANCE),

@@ -184,7 +184,22 @@ impl<'a> Servers<'a> {
     pub(super) fn can_race(&self, swarm: &Swarm) -> bool {
         // Each read of a set returns all its elements.
         let is_cheap = self.have_steps() || !self.workload.has_final_reads();
-        is_cheap && swarm.settings.varies_clients && self.scenario.clients.open.is_none()
+        is_cheap && self.can_speed_up_clients(swarm)
+    }
+
+    pub(super) fn can_speed_up_clients(&self, swarm: &Swarm) -> bool {
+        swarm.settings.varies_clients && self.scenario.clients.open.is_none()
+    }
+
+    pub(super) fn speed_up_clients(&self, draw: &mut Sampler<'_>) {
+        let think = draw.sample_duration(3.0, 20.0);
+        draw.select_section(|drawn| &mut drawn.clients)
+            .set_exponential_latency("think", think);
+
+        if self.workload.reads_all_values() && draw.swarm.settings.varies_protocol {
+            draw.select_section(|drawn| &mut drawn.protocol)
+                .set_toml_key("only_final_reads", SettingValue::Bool(true));
+        }
     }
 
     pub(super) fn raise_contention(&self, draw: &mut Sampler<'_>) {

@@ -12,8 +12,8 @@ use super::versions::Change;
 use crate::base::{Draw, Probability, RandomStream, choose_item};
 
 use FileTheme::{
-    FailingMaintenance, InterruptedMaintenance, InterruptedRecovery, InterruptedWrite,
-    PartialRestart, QuietStop, RepeatedCommand,
+    BusyMaintenance, FailingMaintenance, InterruptedMaintenance, InterruptedRecovery,
+    InterruptedWrite, PartialRestart, QuietStop, RepeatedCommand,
 };
 use Pattern::{
     Any, BrokenExchange, LateMessages, NewMembers, NewMembersAtAnyMoment, Restart, Split,
@@ -149,16 +149,20 @@ const MORE_THEMES: &[Theme] = &[
 
 /// The themes above that a contract of servers usually allows weigh about 28 for a single host, and
 /// 56 for several. So they keep a sixteenth and a quarter of the seeds.
+///
+/// Trial cuts interrupt the writes and the maintenance of each run, so most weight goes to the
+/// states that they cannot make. Transactions fail by races far more often than by faults.
 const THEMES_OF_SERVERS: &[Theme] = &[
-    of_servers([84, 21], Files(InterruptedWrite)),
-    of_servers([56, 14], Files(InterruptedMaintenance)),
-    of_servers([84, 21], Files(FailingMaintenance)),
-    of_servers([84, 21], Files(RepeatedCommand)),
-    of_servers([56, 42], Files(InterruptedRecovery)),
+    of_servers([28, 14], Files(InterruptedWrite)),
+    of_servers([42, 14], Files(InterruptedMaintenance)),
+    of_servers([126, 21], Files(FailingMaintenance)),
+    of_servers([70, 14], Files(BusyMaintenance)),
+    of_servers([84, 14], Files(RepeatedCommand)),
+    of_servers([56, 49], Files(InterruptedRecovery)),
     of_servers([0, 42], Files(PartialRestart)),
-    of_servers([56, 14], Files(QuietStop)),
+    of_servers([70, 14], Files(QuietStop)),
     of_servers([28, 7], Contention),
-    of_servers([140, 35], ContentionOfSteps),
+    of_servers([980, 245], ContentionOfSteps),
 ];
 
 /// The theme of one seed, and how the seed differs from those without a theme.
@@ -248,6 +252,10 @@ impl DrawnTheme {
             time_share: match theme.plot {
                 // An early end would cut the silence short, which costs nothing.
                 Files(QuietStop) => 1.0,
+                // A server often waits for a second before it tries again.
+                Files(FailingMaintenance) => libm::pow(0.5, random.random_fraction()),
+                // Its operations are ten times as dense.
+                Files(BusyMaintenance) => 0.25,
                 _ => libm::pow(0.25, random.random_fraction()),
             },
         })
@@ -282,8 +290,10 @@ impl DrawnTheme {
         }
 
         if let Some(servers) = &plan.servers
-            && (matches!(self.plot, Files(FailingMaintenance | QuietStop))
-                || draw.random_below(3) == 0)
+            && (matches!(
+                self.plot,
+                Files(FailingMaintenance | BusyMaintenance | QuietStop)
+            ) || draw.random_below(3) == 0)
         {
             file_themes::add_last_power_cut(draw, plan, servers);
         }

@@ -244,9 +244,14 @@ fn seeds_with_large_values_have_few_reads() {
             .find_map(|line| line.strip_prefix("value_bytes = "));
         let size: u64 = size.map_or(8, |digits| digits.parse().unwrap());
 
+        // Only busy clients pause for less than 40 ms in the mean.
+        let is_busy = matches!(
+            seed.clients.think,
+            Latency::Exponential { mean, .. } if mean <= SimDuration::from_ms(20)
+        );
         assert_eq!(
             text.contains("only_final_reads = true"),
-            size > 1_024,
+            size > 1_024 || is_busy,
             "{text}"
         );
         assert!(size < 65_536 || seed.clients.think.median() > SimDuration::from_ms(150));
@@ -311,6 +316,20 @@ fn some_seeds_of_transactions_race_without_faults() {
 
     assert!(seeds.len() > 20, "{}", seeds.len());
     assert!(seeds.iter().all(|seed| !seed.contains("[[faults]]")));
+}
+
+#[test]
+fn some_seeds_run_commands_beside_busy_clients() {
+    let is_busy = |seed: &&Scenario| {
+        seed.clients.think.median() < SimDuration::from_ms(20)
+            && to_toml(seed).contains("command = \"compact\"")
+    };
+
+    let count = draw_scenarios("commands.compact = 'true'")
+        .iter()
+        .filter(is_busy)
+        .count();
+    assert!(count > 8, "{count}");
 }
 
 /// After a kill, the store serves an element that it has not synced, so only its promises count.
@@ -389,6 +408,13 @@ fn moments_follow_what_the_server_does() {
         ("answers-unsynced", "", "", false),
         ("syncs-rare-file", "", "echo >a; sync a", true),
         ("syncs-rare-file", "", ": >a; sync a .", false),
+        ("syncs-bulk", "", "head -c 16385 /dev/zero >a; sync a", true),
+        (
+            "syncs-bulk",
+            "",
+            "head -c 16384 /dev/zero >a; sync a",
+            false,
+        ),
         ("forks", "", "sleep 0.1; :", true),
         ("forks", "", "", false),
     ] {
