@@ -7,8 +7,9 @@
 PACKAGES is a folder that gets each release from its source: `conda` (conda-forge, with `micromamba`),
 `pypi` or `crate`. A release of `debian` must already be there, in a subfolder such as etcd-3.4.23/bin.
 Each search prints one line of JSON, and leaves its results in PACKAGES/results. A bug is found at
-the first failure whose kind matches `failure` of the list, and the bugs of one release share their
-searches. Then one search of the fixed release follows.
+the first failure whose kind matches `failure` of the list, and whose seed and logs have its
+`evidence`. The bugs of one release share their searches. Then one search of the fixed release
+follows, which lists the same bugs if it finds them.
 """
 
 import argparse
@@ -32,6 +33,9 @@ FIRST_SEED = 5_000_000
 SEEDS_PER_SEARCH = 1_000_000
 PR_SET_CHILD_SUBREAPER = 36
 
+# A row of the list.
+Bug = dict[str, str]
+
 
 @dataclass(frozen=True)
 class Subject:
@@ -49,8 +53,17 @@ def install(packages: Path, subject: Subject) -> Path:
         return folder
 
     if subject.source == "conda":
-        create = ["micromamba", "create", "--quiet", "--yes", "--channel", "conda-forge"]
-        subprocess.run([*create, "--prefix", folder, f"{package}={version}"], check=True)
+        create = [
+            "micromamba",
+            "create",
+            "--quiet",
+            "--yes",
+            "--channel",
+            "conda-forge",
+        ]
+        subprocess.run(
+            [*create, "--prefix", folder, f"{package}={version}"], check=True
+        )
     elif subject.source == "pypi":
         pip = [sys.executable, "-m", "pip", "install", "--quiet"]
         subprocess.run([*pip, "--target", folder, f"{package}=={version}"], check=True)
@@ -79,13 +92,25 @@ def count_cpu_seconds(sweep: int) -> float:
         os.waitpid(ended.si_pid, 0)
 
     fields = Path(f"/proc/{sweep}/stat").read_text().rsplit(")", 1)[1].split()
-    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK") + count_seconds_of_children()
+    return (
+        sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
+        + count_seconds_of_children()
+    )
+
+
+def is_shown(bug: Bug, run: dict[str, Any], out: Path) -> bool:
+    if not re.fullmatch(bug["failure"], run["program"]["failure_kind"]):
+        return False
+
+    logs = sorted(out.glob(f"*/{run['seed']}/n*.log"))
+    text = "\n".join([run["seed"], *(log.read_text(errors="replace") for log in logs)])
+    return re.search(bug["evidence"], text, re.DOTALL) is not None
 
 
 def search(
-    options: argparse.Namespace, subject: Subject, number: int, wanted: dict[str, str]
+    options: argparse.Namespace, subject: Subject, number: int, wanted: list[Bug]
 ) -> list[str]:
-    """`wanted` has the pattern of each bug. Returns the found ones, and ends early after the last."""
+    """Returns the names of the found bugs, and ends early after the last."""
     folder = install(options.packages, subject)
     name = f"{folder.name}-{'set-' if subject.setting else ''}{number}"
     out = options.packages / "results" / name
@@ -98,18 +123,29 @@ def search(
     settings = [*options.set, *filter(None, [subject.setting])]
 
     command = [options.atropos, "sweep", SCENARIOS / f"{subject.scenario}.toml"]
-    command += ["--seeds", f"{seed}..{seed + SEEDS_PER_SEARCH}", "--threads", "1", "--json"]
+    command += [
+        "--seeds",
+        f"{seed}..{seed + SEEDS_PER_SEARCH}",
+        "--threads",
+        "1",
+        "--json",
+    ]
     command += ["--out", out, *(f"--set={setting}" for setting in settings)]
     command += [] if settings else ["--regressions", out / "regressions"]
 
     before = count_seconds_of_children()
-    paths = {"PATH": f"{folder / 'bin'}{os.pathsep}{os.environ['PATH']}", "PYTHONPATH": str(folder)}
-    sweep = subprocess.Popen(command, env=os.environ | paths, stdout=subprocess.PIPE, text=True)
+    paths = {
+        "PATH": f"{folder / 'bin'}{os.pathsep}{os.environ['PATH']}",
+        "PYTHONPATH": str(folder),
+    }
+    sweep = subprocess.Popen(
+        command, env=os.environ | paths, stdout=subprocess.PIPE, text=True
+    )
     assert sweep.stdout
 
     verdicts: Counter[str] = Counter()
     failures: dict[str, dict[str, Any]] = {}
-    found: dict[str, int] = {}
+    found: dict[str, list[Any]] = {}
     seconds = 0.0
     is_over = False
     for line in sweep.stdout:
@@ -128,11 +164,13 @@ def search(
             failures.setdefault(kind, first)["count"] += 1
 
             # The last seed ends behind the limit.
-            for bug, pattern in wanted.items():
-                if re.fullmatch(pattern, kind) and seconds <= options.seconds:
-                    found.setdefault(bug, round(seconds))
+            for bug in wanted:
+                if seconds <= options.seconds and is_shown(bug, run, out):
+                    found.setdefault(bug["bug"], [round(seconds), run["seed"]])
 
-        is_over = seconds >= options.seconds or (bool(wanted) and len(found) == len(wanted))
+        is_over = seconds >= options.seconds or (
+            bool(wanted) and len(found) == len(wanted)
+        )
         if is_over:
             sweep.terminate()
 
@@ -144,8 +182,15 @@ def search(
     return list(found)
 
 
-def read_subject(bug: dict[str, str], release: str) -> Subject:
-    return Subject(bug["scenario"], bug["source"], bug["package"], bug[release], bug["set"])
+def group_bugs(bugs: list[Bug], release: str) -> dict[Subject, list[Bug]]:
+    """`release` is the column with the version."""
+    groups: dict[Subject, list[Bug]] = {}
+    for bug in bugs:
+        subject = Subject(
+            bug["scenario"], bug["source"], bug["package"], bug[release], bug["set"]
+        )
+        groups.setdefault(subject, []).append(bug)
+    return groups
 
 
 def main() -> None:
@@ -156,34 +201,44 @@ def main() -> None:
     parser.add_argument("packages", type=lambda text: Path(text).resolve())
     parser.add_argument("--list", default=ROOT / "results/reference/server-bugs.csv")
     parser.add_argument("--bug", action="append", help="search only for this bug")
-    parser.add_argument("--hunt", nargs=4, metavar=("SCENARIO", "SOURCE", "PACKAGE", "VERSION"))
-    parser.add_argument("--seconds", type=float, default=120, help="processor time of each search")
-    parser.add_argument("--searches", type=int, default=3, help="number of searches for each bug")
+    parser.add_argument(
+        "--hunt", nargs=4, metavar=("SCENARIO", "SOURCE", "PACKAGE", "VERSION")
+    )
+    parser.add_argument(
+        "--seconds", type=float, default=120, help="processor time of each search"
+    )
+    parser.add_argument(
+        "--searches", type=int, default=3, help="number of searches for each bug"
+    )
     parser.add_argument("--first-seed", type=int, default=FIRST_SEED)
-    parser.add_argument("--skip-fixed", action="store_true", help="search no fixed release")
-    parser.add_argument("--set", action="append", default=[], help="change a key of the scenario")
+    parser.add_argument(
+        "--skip-fixed", action="store_true", help="search no fixed release"
+    )
+    parser.add_argument(
+        "--set", action="append", default=[], help="change a key of the scenario"
+    )
     options = parser.parse_args()
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
     if options.hunt:
-        search(options, Subject(*options.hunt), 0, {})
+        search(options, Subject(*options.hunt), 0, [])
         return
 
     with open(options.list, newline="") as file:
-        bugs = [row for row in csv.DictReader(file) if row["bug"] in (options.bug or [row["bug"]])]
-
-    affected: dict[Subject, dict[str, str]] = {}
-    for bug in bugs:
-        affected.setdefault(read_subject(bug, "affected"), {})[bug["bug"]] = bug["failure"]
+        bugs = [
+            row
+            for row in csv.DictReader(file)
+            if row["bug"] in (options.bug or [row["bug"]])
+        ]
 
     found: set[str] = set()
-    for subject, wanted in affected.items():
+    for subject, wanted in group_bugs(bugs, "affected").items():
         for number in range(options.searches):
             found.update(search(options, subject, number, wanted))
 
-    fixed = [read_subject(bug, "fixed") for bug in bugs if bug["bug"] in found]
-    for subject in [] if options.skip_fixed else dict.fromkeys(fixed):
-        search(options, subject, options.searches, {})
+    fixed = [bug for bug in bugs if bug["bug"] in found and not options.skip_fixed]
+    for subject, wanted in group_bugs(fixed, "fixed").items():
+        search(options, subject, options.searches, wanted)
 
 
 if __name__ == "__main__":
