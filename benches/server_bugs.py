@@ -70,6 +70,7 @@ def install(packages: Path, subject: Subject) -> Path:
     elif subject.source == "crate":
         copy = packages / "crates" / f"{package}-{version}"
         shutil.copytree(SCENARIOS / f"{package}_server", copy, dirs_exist_ok=True)
+        shutil.copy(SCENARIOS / "line_server.rs", copy.parent)
         for arguments in (
             ["add", f"{package}@={version}"],
             ["install", "--path=.", f"--root={folder}"],
