@@ -47,10 +47,21 @@ class Subject:
 
 
 def install(packages: Path, subject: Subject) -> Path:
-    package, version = subject.package, subject.version
-    folder = packages / f"{package}-{version}"
+    folder = packages / f"{subject.package}-{subject.version}"
     if folder.exists():
         return folder
+
+    try:
+        run_installer(subject, folder)
+    except BaseException:
+        # The next start would take the rest for a whole release.
+        shutil.rmtree(folder, ignore_errors=True)
+        raise
+    return folder
+
+
+def run_installer(subject: Subject, folder: Path) -> None:
+    package, version = subject.package, subject.version
 
     if subject.source == "conda":
         create = [
@@ -68,7 +79,7 @@ def install(packages: Path, subject: Subject) -> Path:
         pip = [sys.executable, "-m", "pip", "install", "--quiet"]
         subprocess.run([*pip, "--target", folder, f"{package}=={version}"], check=True)
     elif subject.source == "crate":
-        copy = packages / "crates" / f"{package}-{version}"
+        copy = folder.parent / "crates" / folder.name
         shutil.copytree(SCENARIOS / f"{package}_server", copy, dirs_exist_ok=True)
         shutil.copy(SCENARIOS / "line_server.rs", copy.parent)
         for arguments in (
@@ -78,7 +89,6 @@ def install(packages: Path, subject: Subject) -> Path:
             subprocess.run(["cargo", "--quiet", *arguments], cwd=copy, check=True)
     else:
         sys.exit(f"put {package} {version} into {folder}/bin")
-    return folder
 
 
 def count_seconds_of_children() -> float:
