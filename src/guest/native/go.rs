@@ -22,6 +22,10 @@ const FUNCTIONS: [(&str, u32); 9] = [
     ("runtime.sysmon", MARKS_MONITOR),
 ];
 
+/// Go 1.13 inlines `pidleget`. Its idle threads can take and return a processor until another thread
+/// runs, and do that far more often than those of later releases. So this counts as a long step.
+const SUBSTITUTE_OF_PIDLEGET: (&str, u32) = ("runtime.pidleput", 1_024);
+
 /// The runtime comes before the other packages, and has fewer functions.
 const MAX_FUNCTIONS: u64 = 8_192;
 
@@ -54,7 +58,12 @@ pub(super) fn find_hooks(elf: &Elf) -> Option<Vec<Hook>> {
         let address = start.checked_add(function.address)?;
         create_hook(address, &elf.read_at_address(address, 16)?, weight)
     };
-    Some(FUNCTIONS.into_iter().filter_map(find_hook).collect())
+
+    let lacks_pidleget = functions.iter().all(|one| one.name != b"runtime.pidleget");
+    let substitute = lacks_pidleget.then_some(SUBSTITUTE_OF_PIDLEGET);
+
+    let wanted = FUNCTIONS.into_iter().chain(substitute);
+    Some(wanted.filter_map(find_hook).collect())
 }
 
 /// The linker of C puts the table of a position-independent executable among other data.
