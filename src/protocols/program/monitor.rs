@@ -186,6 +186,13 @@ impl ProgramMonitor {
         }
     }
 
+    /// The nodes have no use for their stdout, so it goes to their logs.
+    #[cfg_attr(not(feature = "servers"), expect(dead_code))]
+    pub(in crate::protocols) fn with_stdout_in_logs(mut self) -> Self {
+        self.tails.fill(StderrTail::with_stdout());
+        self
+    }
+
     fn keep_line(&mut self, at: SimTime, node: NodeId, text: &str) {
         self.records.borrow_mut().logs[node.index()].push(at, text);
         self.tails[node.index()].push(at, text);

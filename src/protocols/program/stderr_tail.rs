@@ -20,6 +20,8 @@ const MAX_AGE_OF_ALARM: SimDuration = SimDuration::from_secs(2);
 
 #[derive(Clone, Default)]
 pub(in crate::protocols) struct StderrTail {
+    /// True for a real server, whose log also has its stdout.
+    has_stdout: bool,
     /// The time of the last line.
     time: SimTime,
     /// The first lines at that time, and the number of all lines at that time.
@@ -67,6 +69,13 @@ impl Alarms {
 }
 
 impl StderrTail {
+    pub(in crate::protocols) fn with_stdout() -> Self {
+        StderrTail {
+            has_stdout: true,
+            ..StderrTail::default()
+        }
+    }
+
     pub(in crate::protocols) fn push(&mut self, at: SimTime, line: &str) {
         self.alarms.push(at, shorten_line(line));
         self.push_remark(at, line);
@@ -114,9 +123,10 @@ impl StderrTail {
         let is_late =
             self.alarms.severity == Severity::Fatal && alarms.first() != last_lines.first();
 
+        let source = if self.has_stdout { "output" } else { "stderr" };
         let mut message = failure.to_owned();
         if !alarms.is_empty() && (is_omitted || is_late || !damage.is_empty()) {
-            message += "\nits stderr names a failure:";
+            message += &format!("\nits {source} names a failure:");
             for line in alarms {
                 message += &format!("\n| {line}");
             }
@@ -124,9 +134,9 @@ impl StderrTail {
 
         message += damage;
         if last_lines.is_empty() {
-            message += "\nits stderr is empty";
+            message += &format!("\nits {source} is empty");
         } else {
-            message += "\nits last lines of stderr:";
+            message += &format!("\nits last lines of {source}:");
         }
         for line in last_lines {
             message += &format!("\n| {line}");

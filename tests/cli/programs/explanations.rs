@@ -95,7 +95,7 @@ fn assertion_of_a_server_precedes_its_later_report() {
         kill -ABRT $$";
     let text = run_script(script, "");
 
-    let expected = "signal 6 its stderr names a failure: | Failing assertion: tail <= last";
+    let expected = "signal 6 its output names a failure: | Failing assertion: tail <= last";
     assert!(text.contains(expected), "{text}");
 }
 
