@@ -86,11 +86,8 @@ pub(super) fn test_crashes(args: &CrashTestArguments, session: &mut CommandConte
     let mut templates = Templates::default();
     let text = format_scenario(args, path.parent().unwrap_or(Path::new("")), &mut templates);
 
-    for name in templates.list_other_files().filter(|_| !session.quiet) {
-        let _ = writeln!(
-            session.err,
-            "note: `{name}` means a file on the simulated disk; give yours by its absolute path"
-        );
+    for note in list_notes(args, &templates).filter(|_| !session.quiet) {
+        let _ = writeln!(session.err, "note: {note}");
     }
 
     let scenario =
@@ -122,6 +119,22 @@ pub(super) fn test_crashes(args: &CrashTestArguments, session: &mut CommandConte
     };
     run_loaded_scenario(&run, scenario, session)?;
     print_path(&path, session)
+}
+
+/// Lists what the commands do not get, although the user may expect it.
+fn list_notes<'a>(
+    args: &'a CrashTestArguments,
+    templates: &'a Templates,
+) -> impl Iterator<Item = String> + 'a {
+    let files = templates.list_other_files().map(|name| {
+        format!("`{name}` means a file on the simulated disk; give yours by its absolute path")
+    });
+
+    let is_unset = |entry: &&String| !entry.contains('=') && std::env::var_os(entry).is_none();
+    let variables = args.env.iter().filter(is_unset).map(|name| {
+        format!("you have no variable `{name}`, so the commands get none; write `{name}=VALUE`")
+    });
+    files.chain(variables)
 }
 
 /// No state is tried before the workload has ended, so an endless one would ignore `--for`.

@@ -252,6 +252,19 @@ fn commands_can_name_the_scripts_of_the_current_folder() {
 }
 
 #[test]
+fn missing_file_and_variable_get_a_note() {
+    let folder = Folder::new("crash-test");
+    folder.write("input", "");
+
+    let flags = "--only-kills --env PATH --env UNSET_NAME --env OTHER=1";
+    let err = test(&folder, "touch input", "true", flags).with(0).err;
+
+    assert_eq!(err.matches("note: ").count(), 2, "{err}");
+    assert!(err.contains("`input` means a file on the"), "{err}");
+    assert!(err.contains("no variable `UNSET_NAME`"), "{err}");
+}
+
+#[test]
 fn workload_of_tests_needs_a_client() {
     let folder = Folder::new("crash-test");
     folder.write("nothing.sh", "");
