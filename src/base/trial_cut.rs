@@ -27,7 +27,7 @@ impl Survivors {
 }
 
 impl TrialCut {
-    /// The second one interrupts the recovery from the first.
+    /// The second one interrupts the recovery from the first, or the writes after it.
     pub(crate) const MAX_IN_SEED: usize = 2;
 
     /// Names its fault.

@@ -40,7 +40,7 @@ fn describe_all_faults(case: &Case) -> String {
 
     for (index, cut) in case.seed.list_cuts().into_iter().enumerate() {
         let when = match case.cut_at {
-            _ if index > 0 => " in the recovery".to_owned(),
+            _ if index > 0 => " after the restart".to_owned(),
             Some(at) => format!(" at {}", at.since(SimTime::ZERO)),
             None => String::new(),
         };

@@ -13,7 +13,7 @@ use super::edits::{
 use super::explicit::{MessageSelector, make_faults_occur_once};
 use super::search::{Case, Search};
 use super::{has_fixed_schedule, improve};
-use crate::base::keys::Settings;
+use crate::base::keys::{SettingValue, Settings};
 use crate::base::{Latency, Probability, SimDuration, SimTime};
 
 const NEW_SEEDS: u64 = 3;
@@ -69,6 +69,7 @@ pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Cas
     improve(search, &mut best, max_work);
 
     remove_unused_tables(search, &mut best);
+    remove_unused_commands(search, &mut best);
     best
 }
 
@@ -148,6 +149,39 @@ fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {
     {
         *best = case;
     }
+}
+
+fn remove_unused_commands(search: &mut Search<'_>, best: &mut Case) {
+    let mut draft = best.draft.clone();
+    let lines = Vec::from_iter(draft.list_faults().filter_map(|one| one.text("command")));
+    let servers = draft.section_mut("[servers]");
+
+    // `removals` names commands too.
+    let all = servers.table("commands");
+    let Some(all) = all.filter(|_| !servers.has_key("removals")) else {
+        return;
+    };
+
+    let mut used = all.clone();
+    for (name, _) in all.iter() {
+        let is_run = |line: &String| line.split_whitespace().next() == Some(name);
+        if !lines.iter().any(is_run) {
+            used.remove_setting(name);
+        }
+    }
+
+    match used.iter().count() {
+        count if count == all.iter().count() => return,
+        0 => servers.remove_setting("commands"),
+        _ => servers.insert_setting("commands", SettingValue::Table(used)),
+    }
+
+    // The run must stay the same, so it needs no new trials.
+    let trials = search.trials.take();
+    if let Some(case) = search.reproduce(&draft, &best.seed) {
+        *best = case;
+    }
+    search.trials = trials;
 }
 
 /// Many drawn faults wait for a moment that never comes.
