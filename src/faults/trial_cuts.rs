@@ -52,6 +52,8 @@ pub(crate) struct CrashKind {
     pub(crate) synced: u64,
     /// The mark is 1 after an acknowledgement, and 2 after a whole acknowledged write.
     pub(crate) parts: BTreeSet<(u64, u8)>,
+    /// True if another host has missed many writes.
+    pub(crate) is_ahead: bool,
 }
 
 /// The trials of one seed, or of many.
@@ -178,6 +180,7 @@ impl CrashKind {
         count_missing(other, self, 2)
             + count_missing(self, other, 1).min(2)
             + u64::from(self.synced != other.synced)
+            + 4 * u64::from(self.is_ahead != other.is_ahead)
     }
 }
 

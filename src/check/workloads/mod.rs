@@ -27,6 +27,8 @@ pub(crate) use anomaly::AnomalyKind;
 pub use anomaly::WorkloadAnomaly;
 pub(crate) use checker::WorkloadChecker;
 
+#[cfg(feature = "program")]
+pub(crate) use self::watch::FINAL_WATCH;
 use super::{CheckReport, FirstViolation, ReachedLimit, SearchLimits, Verdict};
 use crate::base::SimDuration;
 use crate::base::keys::choices;

@@ -15,7 +15,7 @@ use super::{ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport, find_ok_event, parse_
 use crate::history::{History, HistoryError, HistoryOperation, Value};
 
 /// A watch after the cluster has recovered. If it returns nothing, there are no more changes.
-pub(super) const FINAL_WATCH: &str = "final-watch";
+pub(crate) const FINAL_WATCH: &str = "final-watch";
 const PUT: &str = "put";
 
 /// A successful watch.

@@ -5,7 +5,7 @@ use std::fs;
 use std::hash::{Hash, Hasher};
 use std::io;
 
-use super::content::ZEROS;
+use super::content::{ZEROS, find_pages};
 use super::crash::Loss;
 use super::crash_draws::{NextSequence, NumberedDraws};
 use super::disk::Disk;
@@ -162,6 +162,12 @@ fn describe_changes(file: &File) -> Option<UnsyncedPart> {
             Edit::Resize(_) => "resized",
             Edit::Reserve(_) | Edit::WriteOut { .. } => continue,
         });
+    }
+
+    // Only such an append can end within a record, and few of the small ones are such.
+    let appended = file.size.saturating_sub(file.stored.size);
+    if ways.contains("appended") && find_pages(file.stored.size, appended).nth(1).is_some() {
+        ways.insert("across pages");
     }
     if !file.failed.is_empty() {
         ways.insert("failed");

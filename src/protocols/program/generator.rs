@@ -4,7 +4,7 @@ use serde_json::{Value as Json, json};
 
 use super::watcher::Watcher;
 use crate::base::{ClientId, Draw};
-use crate::check::workloads::FINAL_READ;
+use crate::check::workloads::{FINAL_READ, FINAL_WATCH};
 use crate::history::{Function, Map, Value};
 use crate::workload::{MaelstromConfig, MaelstromWorkload};
 
@@ -107,7 +107,7 @@ impl Operation {
             Operation::Drain => Function::parse("drain"),
             Operation::Put(_) => Function::parse("put"),
             Operation::Watch(_) | Operation::Receive(_) => Function::parse("watch"),
-            Operation::FinalWatch(_) => Function::parse("final-watch"),
+            Operation::FinalWatch(_) => Function::parse(FINAL_WATCH),
             Operation::RunTest => Function::parse("test"),
         }
     }

@@ -225,7 +225,8 @@ impl ServerNode {
             let own = machine.borrow();
             let host = own.host.as_ref().expect("the host runs");
             let position = (number, depth, deployment.transcript.borrow().kills.len());
-            let wants_copy = recording.add_point(position, host, is_at_sync, survivors.is_some());
+            let place = (host, self.id, deployment.conditions.counts[0]);
+            let wants_copy = recording.add_point(position, place, is_at_sync, survivors.is_some());
             drop(own);
 
             if wants_copy {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::points::ClusterCopy;
-use crate::base::{ClientId, Digest, Draw, RandomStream, RandomStreamId, Seed, SimTime};
+use crate::base::{ClientId, Digest, Draw, NodeId, RandomStream, RandomStreamId, Seed, SimTime};
 use crate::faults::CrashKind;
 use crate::guest::{Host, UnsyncedPart};
 use crate::history::{Event, Function, Kind};
@@ -11,6 +11,8 @@ use crate::protocols::program::client::WorkloadProgress;
 
 /// A copy takes little memory, but keeps the old versions of pages alive.
 const MAX_COPIES: usize = 5_000;
+/// A host is behind after so many acknowledged writes without a sync of its own.
+const MIN_MISSED_WRITES: usize = 8;
 
 #[derive(Clone, Copy)]
 pub(in crate::protocols::servers) struct Sampling {
@@ -36,6 +38,8 @@ pub(in crate::protocols::servers) struct Recording {
     open_operations: BTreeMap<u64, OpenOperation>,
     promises: Vec<Promise>,
     latest: Promised,
+    /// The number of promises at the last sync of each host.
+    promises_at_syncs: BTreeMap<NodeId, usize>,
 }
 
 pub(super) struct Point {
@@ -47,6 +51,8 @@ pub(super) struct Point {
     parts: Vec<(u64, SimTime)>,
     /// In a crash test, the number of the positions for a kill before it.
     pub(super) kills: usize,
+    /// Another host, which has missed many writes.
+    pub(super) behind: Option<NodeId>,
     pub(super) copy: Option<ClusterCopy>,
 }
 
@@ -118,6 +124,7 @@ impl Recording {
             open_operations: BTreeMap::new(),
             promises: Vec::new(),
             latest: Promised::default(),
+            promises_at_syncs: BTreeMap::new(),
         }
     }
 
@@ -167,19 +174,24 @@ impl Recording {
         last.filter(|last| *last >= operation.invoked)
     }
 
-    /// Returns true if the caller must call `keep_copy`.
+    /// Returns true if the caller must call `keep_copy`. `node` is one of so many `nodes`.
     pub(super) fn add_point(
         &mut self,
         (number, depth, kills): (u32, usize, usize),
-        host: &Host,
+        (host, node, nodes): (&Host, NodeId, u32),
         is_at_sync: bool,
         is_cut: bool,
     ) -> bool {
         let hash_part = |part: UnsyncedPart| (hash_without_digits(&part.description), part.since);
         let synced = host.name_oldest_sync().filter(|_| is_at_sync);
 
+        if is_at_sync {
+            self.promises_at_syncs.insert(node, self.promises.len());
+        }
+
         let point = Point {
             number,
+            behind: self.find_host_behind(node, nodes),
             depth,
             is_cut,
             synced: hash_without_digits(&synced.unwrap_or_default()),
@@ -204,6 +216,14 @@ impl Recording {
             .copy = Some(copy);
     }
 
+    fn find_host_behind(&self, own: NodeId, nodes: u32) -> Option<NodeId> {
+        let others = (0..nodes).map(NodeId).filter(|node| *node != own);
+        let count_seen = |node: &NodeId| self.promises_at_syncs.get(node).copied().unwrap_or(0);
+
+        let last = others.min_by_key(count_seen)?;
+        (count_seen(&last) + MIN_MISSED_WRITES <= self.promises.len()).then_some(last)
+    }
+
     fn find_rough_kind(&self, point: &Point) -> u64 {
         let writes = self.open_operations.values().filter(|one| one.is_write);
         let answered = writes
@@ -215,6 +235,7 @@ impl Recording {
         };
         Digest::of((
             point.synced,
+            point.behind.is_some(),
             BTreeSet::from_iter(point.parts.iter().map(mark)),
         ))
     }
@@ -258,6 +279,7 @@ impl Recording {
                 depth: point.depth,
                 synced: point.synced,
                 parts: point.parts.iter().map(mark).collect(),
+                is_ahead: point.depth == 0 && point.behind.is_some(),
             });
         }
         kinds

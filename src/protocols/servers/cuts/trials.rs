@@ -6,7 +6,9 @@ use std::rc::Rc;
 use super::points::ClusterCopy;
 use super::recording::{Past, Recording, Sampling};
 use super::states::StateWalk;
-use crate::base::{Complaint, Draw, RandomStream, RandomStreamId, Seed, Survivors, TrialCut};
+use crate::base::{
+    Complaint, Draw, NodeId, RandomStream, RandomStreamId, Seed, Survivors, TrialCut,
+};
 use crate::faults::{Coverage, CrashKind, TrialAccount, TrialOrder};
 use crate::guest::{DiskStop, ServerConfig, Transcript};
 use crate::history::Event;
@@ -37,6 +39,8 @@ pub(in crate::protocols::servers) struct Trials {
     /// The cuts after which a server did not recover. That is often frequent, and would hide a rare
     /// loss of data, so they are the last suspects.
     outages: Vec<Vec<TrialCut>>,
+    /// True if the first trial has made a host catch up.
+    has_catch_up: bool,
     account: TrialAccount,
 }
 
@@ -51,6 +55,7 @@ struct Group {
 
 struct Candidate {
     point: u32,
+    behind: Option<NodeId>,
     copy: Rc<ClusterCopy>,
     source: Source,
     states: StateWalk,
@@ -76,6 +81,8 @@ pub(in crate::protocols::servers) struct Trial {
     pub(in crate::protocols::servers) sampling: Option<Sampling>,
     /// True if the state was chosen because it keeps only some unsynced changes.
     is_mixed: bool,
+    /// The host that must catch up after the cut.
+    behind: Option<NodeId>,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -136,6 +143,7 @@ impl Trials {
             seen: BTreeSet::new(),
             has_gap: false,
             outages: Vec::new(),
+            has_catch_up: false,
             account: TrialAccount::default(),
         })
     }
@@ -192,6 +200,7 @@ impl Trials {
 
             self.count_trial(&trial, kind, &result, events);
             if let Some(mut recovery) = recovery.filter(|_| result == TrialResult::Passed) {
+                self.has_catch_up |= self.account.trials == 1 && trial.behind.is_some();
                 self.add_points(&mut recovery, Some(&trial));
             }
         };
@@ -241,21 +250,28 @@ impl Trials {
                 continue;
             };
 
-            if self.has_power_cuts {
-                let is_random_next = !self.is_crash_test && self.random.below(2) == 0;
+            // The other hosts only restart, as in each trial.
+            let behind = trial.and_then(|trial| trial.behind);
+            if self.has_power_cuts && behind.is_none_or(|node| node == copy.node) {
+                // After a torn file, a second one would leave open which recovery has failed.
+                let follows_mixed = trial.is_some_and(|trial| trial.is_mixed);
+                let is_random_next =
+                    !self.is_crash_test && !follows_mixed && self.random.below(2) == 0;
+
                 let follow = |Trial { cuts, past, .. }: &Trial| {
                     Source::Trial(cuts[0], Rc::clone(past), recording.cut_history(index))
                 };
 
                 let candidate = Candidate {
                     point: recording.points[index].number,
+                    behind: recording.points[index].behind.filter(|_| !self.is_alone),
                     copy: Rc::clone(&copy),
                     source: trial.map_or(Source::Run(index), follow),
                     states: StateWalk::new(preferred, is_random_next, self.is_alone),
                 };
 
                 // A recovery that had something to repair is the first to be cut again.
-                match trial.is_some_and(|trial| trial.is_mixed) {
+                match follows_mixed {
                     true => group.candidates.push_front(candidate),
                     false => group.candidates.push_back(candidate),
                 }
@@ -314,6 +330,7 @@ impl Trials {
             lines: kill.lines,
             sampling: None,
             is_mixed: false,
+            behind: None,
             copy,
         })
     }
@@ -343,7 +360,7 @@ impl Trials {
             };
 
             let (point, copy) = (candidate.point, Rc::clone(&candidate.copy));
-            let source = candidate.source.clone();
+            let (source, behind) = (candidate.source.clone(), candidate.behind);
             group.trials += 1;
             group.candidates.push_back(candidate);
 
@@ -359,6 +376,7 @@ impl Trials {
             let trial = Trial {
                 sampling: self.sample_recovery(cuts.len()),
                 is_mixed: mixed.is_some(),
+                behind,
                 cuts,
                 stop: DiskStop::PowerCut(survivors),
                 past: Rc::new(Past { history, progress }),
@@ -384,19 +402,37 @@ impl Trials {
     }
 
     /// The kinds take turns, and the rarest ones begin.
+    ///
+    /// Hosts that restart forget their recent writes, and must send their whole state to one that is
+    /// behind. Runs rarely have such a transfer, so it comes first, and half of the trials interrupt it.
     fn choose_kind(&self) -> Option<CrashKind> {
         let trials = self.account.trials;
+        let is_catching_up = self.has_catch_up && trials <= self.max_trials / 2;
         let depth = match self.find_focus(1) {
             Some(_) => usize::from(!trials.is_multiple_of(TRIALS_PER_SECOND_CUT)),
+            None if is_catching_up => 1,
             None => usize::from((trials + 1).is_multiple_of(TRIALS_PER_SECOND_CUT)),
         };
+
+        // The files of a transfer are synced once, and those of each restart often.
+        let mut syncs: BTreeMap<u64, u64> = BTreeMap::new();
+        for (kind, group) in self.groups.iter().filter(|_| is_catching_up) {
+            *syncs.entry(kind.synced).or_default() += group.points * kind.depth as u64;
+        }
 
         let rank = |(kind, group): &(&CrashKind, &Group)| {
             let focus = self.find_focus(kind.depth);
             let distance = focus.map_or(0, |(wanted, _)| kind.measure_distance(wanted));
-            let rarity = (group.points.ilog2(), !kind.has_mark(), group.lot);
+            let of_file = syncs.get(&kind.synced).map(|count| (count + 1).ilog2());
+            let rarity = (of_file, group.points.ilog2(), !kind.has_mark(), group.lot);
+            let must_wait = trials == 0 && focus.is_none() && !self.is_alone && !kind.is_ahead;
 
-            (kind.depth != depth, group.trials + distance, rarity)
+            (
+                kind.depth != depth,
+                must_wait,
+                group.trials + distance,
+                rarity,
+            )
         };
 
         let open = self

@@ -7,8 +7,10 @@ use super::life_cycle::{HiddenPhase, Phases};
 use super::prepared_disks::Prepared;
 use crate::base::{Fork, Seed, SimDuration, SimTime, TrialCut};
 use crate::check::Verdict;
+use crate::check::workloads::{FINAL_READ, FINAL_WATCH};
 use crate::faults::TrialOrder;
 use crate::guest::{DiskImage, Host, Transcript};
+use crate::history::{Function, Kind};
 use crate::monitor::PROGRAM_CHECK;
 use crate::protocols::servers::cuts::{
     Cuts, DOWNTIME, Recording, Sampling, Trial, TrialResult, TrialSimulator, Trials, seed_recovery,
@@ -119,13 +121,21 @@ fn take_hosts(deployment: &Deployment) -> Vec<Option<Host>> {
         .collect()
 }
 
-/// True if each type of request has succeeded in the run.
+/// True if each type of request has succeeded in the run, and so has its last final read. A client can
+/// fail only once there is much data.
 fn has_working_clients(outcome: &Outcome) -> bool {
+    let final_reads = [FINAL_READ, FINAL_WATCH].map(Function::parse);
+    let mut events = outcome.history.events.iter();
+    let last_read = events.rfind(|one| one.kind != Kind::Invoke && final_reads.contains(&one.f));
+
     let mut counts = outcome
         .program
         .iter()
         .flat_map(|report| report.clients.requests.values());
-    outcome.operations.ok > 0 && counts.all(|counts| counts.ok + counts.conflicts > 0)
+
+    outcome.operations.ok > 0
+        && counts.all(|counts| counts.ok + counts.conflicts > 0)
+        && last_read.is_none_or(|read| read.kind == Kind::Ok)
 }
 
 fn is_cut_short(outcome: &Outcome) -> bool {

@@ -207,6 +207,9 @@ impl Server {
             "add" | "enqueue" => ("", self.append(ONLY_KEY, number("element"))),
             "write" => ("", self.append(number("key"), number("value"))),
             "delete" => ("", self.append(number("key"), DELETED)),
+            "read" if self.switch == "refuses-long-reads" && self.log.len() > 5 => {
+                return REFUSAL.to_owned();
+            }
             "scan" => ("value", self.scan()),
             "cas" if list_values(&self.log, number("key")).last() != Some(&number("from")) => {
                 return OTHER_VALUE.to_owned();

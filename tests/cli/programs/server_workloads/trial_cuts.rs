@@ -85,22 +85,72 @@ fn exit_after_a_plain_loss_is_reported_first() {
     }
 }
 
+/// Returns how many of 40 seeds fail with one trial, if `script` is the only process that writes.
+fn count_failing_seeds(script: &str) -> usize {
+    let folder = create_gallery("echo", "", 1);
+    add_process(&folder, script);
+
+    folder.atropos("sweep test.toml --seeds 0..40").with(1);
+    let table = folder.read("results/test/sweep.csv");
+    table.matches(",invalid,").count()
+}
+
+fn add_process(folder: &Folder, script: &str) {
+    let text = folder.read("test.toml");
+    let processes = format!("processes = [\"sh -c '{script}'\", ");
+    folder.write("test.toml", text.replace("processes = [", &processes));
+}
+
 /// Half of the first trials at a point are random, and only one random state in three is torn.
 #[test]
 #[ignore = "slow tier"]
 fn first_random_state_of_a_point_is_torn() {
-    let script = "[ -s f ] && ! cmp -s f whole && exit 1; \
-                  seq 1500 >whole; : >f; sync; sleep 0.2; cat whole >>f; sync f; sleep 999";
-    let folder = create_gallery("echo", "", 1);
-
-    let text = folder.read("test.toml");
-    let processes = format!("processes = [\"sh -c '{script}'\", ");
-    folder.write("test.toml", text.replace("processes = [", &processes));
-
-    folder.atropos("sweep test.toml --seeds 0..40").with(1);
-    let table = folder.read("results/test/sweep.csv");
-    let count = table.matches(",invalid,").count();
+    let count = count_failing_seeds(
+        "[ -s f ] && ! cmp -s f whole && exit 1; \
+         seq 1500 >whole; : >f; sync; sleep 0.2; cat whole >>f; sync f; sleep 999",
+    );
     assert!(count >= 15, "{count}");
+}
+
+/// Only one of the 60 appends spans two pages.
+#[test]
+#[ignore = "slow tier"]
+fn append_across_pages_is_tried_first() {
+    let count = count_failing_seeds(
+        "[ -s f ] && [ $(wc -c <f) = 4096 ] && exit 1; : >f; sync; sleep 0.15; \
+         for i in $(seq 60); do printf %100s >>f; sync f; done; sleep 999",
+    );
+    assert!(count >= 4, "{count}");
+}
+
+/// Only n0 serves, so n1 is behind. The restart of n0 has many more kinds of state.
+#[test]
+#[ignore = "slow tier"]
+fn trials_interrupt_the_host_that_catches_up() {
+    let folder = create_gallery("g-set", "", 12);
+    add_process(
+        &folder,
+        "[ -e state ] || { echo old >state; sync; exec sleep 999; }; \
+         {% if id %}[ -s state ] || exit 1; sleep 0.1; : >state; sync state; echo new >state; sync state; \
+         {% else %}for f in g h i j k l m n o p q r s t u v w x y z; do echo >$f; sync $f; done; \
+         {% endif %}sleep 999",
+    );
+
+    for seed in 0..3 {
+        let changes = format!("--set nodes=2 --set clients.think=5ms --seed {seed}");
+        let ended = folder.atropos(&format!("run test.toml --json {changes}"));
+        assert_eq!(count_cuts(&parse_results(&ended.with(1))), 2);
+    }
+}
+
+#[test]
+fn client_that_cannot_read_much_data_blames_no_cut() {
+    let keys = "trial_cuts = 6\nready_timeout = '1s'";
+    let results = run(
+        &write_scenario("g-set", "refuses-long-reads", SHORT, keys),
+        3,
+    );
+    assert!(results["protocol_counters"]["trial_cuts_unjudged"].as_u64() > Some(0));
 }
 
 #[test]
@@ -199,7 +249,7 @@ fn shrink_keeps_only_the_cut() {
         (pauses.to_owned(), "trial_cuts = 8"),
         (pauses.replace(" }]", &format!(" }}, {crash}]")), ""),
     ] {
-        let keys = format!("{cuts}\nrecovery = '100ms'");
+        let keys = format!("{cuts}\nrecovery = '100ms'\ncommands.unused = 'true'");
         let folder = write_scenario("g-set", "syncs-late", &format!("{SHORT}\n{faults}"), &keys);
         let seed = (0..8)
             .find(|seed| folder.atropos(&format!("run test.toml --seed {seed}")).code == Some(1));
@@ -214,7 +264,7 @@ fn shrink_keeps_only_the_cut() {
         let path = report["file"].as_str().unwrap();
         let text = folder.read(path);
         assert!(
-            text.contains("+cut") && !text.contains("faults end"),
+            text.contains("+cut") && !text.contains("faults end") && !text.contains("unused"),
             "{text}"
         );
         assert!(report["ablation"]["failing_seeds"].is_null());
