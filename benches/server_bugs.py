@@ -7,7 +7,7 @@
 PACKAGES is a folder that gets each release from its source: `conda` (conda-forge, with `micromamba`),
 `pypi` or `crate`. A release of `debian` must already be there, in a subfolder such as etcd-3.4.23/bin.
 Each search prints one line of JSON, and leaves its results in PACKAGES/results. A bug is found at
-the first failure whose kind matches `failure` of the list, and whose seed and logs have its
+the first failure whose kind matches `failure` of the list, and whose seed, kind and logs have its
 `evidence`. The bugs of one release share their searches. Then one search of the fixed release
 follows, which lists the same bugs if it finds them.
 """
@@ -29,7 +29,7 @@ from typing import Any
 ROOT = Path(__file__).resolve().parent.parent
 SCENARIOS = ROOT / "examples/servers/search"
 # No seed from here on was used to write the scenarios or the search.
-FIRST_SEED = 5_000_000
+FIRST_SEED = 10_000_000
 SEEDS_PER_SEARCH = 1_000_000
 PR_SET_CHILD_SUBREAPER = 36
 
@@ -110,11 +110,14 @@ def count_cpu_seconds(sweep: int) -> float:
 
 
 def is_shown(bug: Bug, run: dict[str, Any], out: Path) -> bool:
-    if not re.fullmatch(bug["failure"], run["program"]["failure_kind"]):
+    kind = run["program"]["failure_kind"]
+    if not re.fullmatch(bug["failure"], kind):
         return False
 
     logs = sorted(out.glob(f"*/{run['seed']}/n*.log"))
-    text = "\n".join([run["seed"], *(log.read_text(errors="replace") for log in logs)])
+    text = "\n".join(
+        [f"{run['seed']} {kind}", *(log.read_text(errors="replace") for log in logs)]
+    )
     return re.search(bug["evidence"], text, re.DOTALL) is not None
 
 
