@@ -64,17 +64,8 @@ def run_installer(subject: Subject, folder: Path) -> None:
     package, version = subject.package, subject.version
 
     if subject.source == "conda":
-        create = [
-            "micromamba",
-            "create",
-            "--quiet",
-            "--yes",
-            "--channel",
-            "conda-forge",
-        ]
-        subprocess.run(
-            [*create, "--prefix", folder, f"{package}={version}"], check=True
-        )
+        create = ["micromamba", "create", "--quiet", "--yes", "--channel", "conda-forge"]
+        subprocess.run([*create, "--prefix", folder, f"{package}={version}"], check=True)
     elif subject.source == "pypi":
         pip = [sys.executable, "-m", "pip", "install", "--quiet"]
         subprocess.run([*pip, "--target", folder, f"{package}=={version}"], check=True)
@@ -103,10 +94,7 @@ def count_cpu_seconds(sweep: int) -> float:
         os.waitpid(ended.si_pid, 0)
 
     fields = Path(f"/proc/{sweep}/stat").read_text().rsplit(")", 1)[1].split()
-    return (
-        sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK")
-        + count_seconds_of_children()
-    )
+    return sum(map(int, fields[11:15])) / os.sysconf("SC_CLK_TCK") + count_seconds_of_children()
 
 
 def is_shown(bug: Bug, run: dict[str, Any], out: Path) -> bool:
@@ -115,9 +103,7 @@ def is_shown(bug: Bug, run: dict[str, Any], out: Path) -> bool:
         return False
 
     logs = sorted(out.glob(f"*/{run['seed']}/n*.log"))
-    text = "\n".join(
-        [f"{run['seed']} {kind}", *(log.read_text(errors="replace") for log in logs)]
-    )
+    text = "\n".join([f"{run['seed']} {kind}", *(log.read_text(errors="replace") for log in logs)])
     return re.search(bug["evidence"], text, re.DOTALL) is not None
 
 
@@ -137,24 +123,13 @@ def search(
     settings = [*options.set, *filter(None, [subject.setting])]
 
     command = [options.atropos, "sweep", SCENARIOS / f"{subject.scenario}.toml"]
-    command += [
-        "--seeds",
-        f"{seed}..{seed + SEEDS_PER_SEARCH}",
-        "--threads",
-        "1",
-        "--json",
-    ]
+    command += ["--seeds", f"{seed}..{seed + SEEDS_PER_SEARCH}", "--threads", "1", "--json"]
     command += ["--out", out, *(f"--set={setting}" for setting in settings)]
     command += [] if settings else ["--regressions", out / "regressions"]
 
     before = count_seconds_of_children()
-    paths = {
-        "PATH": f"{folder / 'bin'}{os.pathsep}{os.environ['PATH']}",
-        "PYTHONPATH": str(folder),
-    }
-    sweep = subprocess.Popen(
-        command, env=os.environ | paths, stdout=subprocess.PIPE, text=True
-    )
+    paths = {"PATH": f"{folder / 'bin'}{os.pathsep}{os.environ['PATH']}", "PYTHONPATH": str(folder)}
+    sweep = subprocess.Popen(command, env=os.environ | paths, stdout=subprocess.PIPE, text=True)
     assert sweep.stdout
 
     verdicts: Counter[str] = Counter()
@@ -182,9 +157,7 @@ def search(
                 if seconds <= options.seconds and is_shown(bug, run, out):
                     found.setdefault(bug["bug"], [round(seconds), run["seed"]])
 
-        is_over = seconds >= options.seconds or (
-            bool(wanted) and len(found) == len(wanted)
-        )
+        is_over = seconds >= options.seconds or (bool(wanted) and len(found) == len(wanted))
         if is_over:
             sweep.terminate()
 
@@ -200,9 +173,7 @@ def group_bugs(bugs: list[Bug], release: str) -> dict[Subject, list[Bug]]:
     """`release` is the column with the version."""
     groups: dict[Subject, list[Bug]] = {}
     for bug in bugs:
-        subject = Subject(
-            bug["scenario"], bug["source"], bug["package"], bug[release], bug["set"]
-        )
+        subject = Subject(bug["scenario"], bug["source"], bug["package"], bug[release], bug["set"])
         groups.setdefault(subject, []).append(bug)
     return groups
 
@@ -215,22 +186,12 @@ def main() -> None:
     parser.add_argument("packages", type=lambda text: Path(text).resolve())
     parser.add_argument("--list", default=ROOT / "results/reference/server-bugs.csv")
     parser.add_argument("--bug", action="append", help="search only for this bug")
-    parser.add_argument(
-        "--hunt", nargs=4, metavar=("SCENARIO", "SOURCE", "PACKAGE", "VERSION")
-    )
-    parser.add_argument(
-        "--seconds", type=float, default=120, help="processor time of each search"
-    )
-    parser.add_argument(
-        "--searches", type=int, default=3, help="number of searches for each bug"
-    )
+    parser.add_argument("--hunt", nargs=4, metavar=("SCENARIO", "SOURCE", "PACKAGE", "VERSION"))
+    parser.add_argument("--seconds", type=float, default=120, help="processor time of each search")
+    parser.add_argument("--searches", type=int, default=3, help="number of searches for each bug")
     parser.add_argument("--first-seed", type=int, default=FIRST_SEED)
-    parser.add_argument(
-        "--skip-fixed", action="store_true", help="search no fixed release"
-    )
-    parser.add_argument(
-        "--set", action="append", default=[], help="change a key of the scenario"
-    )
+    parser.add_argument("--skip-fixed", action="store_true", help="search no fixed release")
+    parser.add_argument("--set", action="append", default=[], help="change a key of the scenario")
     options = parser.parse_args()
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
@@ -239,11 +200,7 @@ def main() -> None:
         return
 
     with open(options.list, newline="") as file:
-        bugs = [
-            row
-            for row in csv.DictReader(file)
-            if row["bug"] in (options.bug or [row["bug"]])
-        ]
+        bugs = [row for row in csv.DictReader(file) if row["bug"] in (options.bug or [row["bug"]])]
 
     found: set[str] = set()
     for subject, wanted in group_bugs(bugs, "affected").items():

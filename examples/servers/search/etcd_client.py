@@ -65,9 +65,7 @@ class Client:
     def cas(self, key: int, old: int, new: int) -> bool:
         condition = {"key": encode(key), "target": "VALUE", "value": encode(pad(old))}
         change = {"requestPut": {"key": encode(key), "value": encode(pad(new))}}
-        return "succeeded" in self.post(
-            "kv/txn", {"compare": [condition], "success": [change]}
-        )
+        return "succeeded" in self.post("kv/txn", {"compare": [condition], "success": [change]})
 
     def add(self, element: int) -> None:
         self.write(element, element)
@@ -88,21 +86,14 @@ class Client:
 
     def watch_batches(self, after: int, timeout: float) -> Iterator[list[list[Any]]]:
         # The gateway refuses a batch of more than 4 MiB, unless it comes in fragments.
-        watch = {
-            "key": encode(WATCHED_KEY),
-            "start_revision": after + 1,
-            "fragment": True,
-        }
+        watch = {"key": encode(WATCHED_KEY), "start_revision": after + 1, "fragment": True}
         request = {"create_request": watch}
 
         with closing(HTTPConnection(self.host, 2379, timeout=timeout)) as connection:
             connection.request("POST", "/v3/watch", json.dumps(request).encode())
             for line in connection.getresponse():
                 if events := json.loads(line)["result"].get("events"):
-                    yield [
-                        [int(one["kv"]["mod_revision"]), decode(one["kv"])]
-                        for one in events
-                    ]
+                    yield [[int(one["kv"]["mod_revision"]), decode(one["kv"])] for one in events]
         raise OSError("the watch has ended")
 
     def follow_term(self, term: int) -> None:
