@@ -16,7 +16,10 @@ use std::collections::BTreeMap;
 use super::anomaly::AnomalyKind;
 use super::findings::Findings;
 use super::writes::Writes;
-use super::{ACKNOWLEDGED, FINAL_READ, WorkloadAnomaly, WorkloadReport, find_ok_event, parse_list};
+use super::{
+    ACKNOWLEDGED, FINAL_READ, LOST_ACKNOWLEDGED, WorkloadAnomaly, WorkloadReport, find_ok_event,
+    parse_list,
+};
 use crate::history::{Completion, History, HistoryError, HistoryOperation, Value};
 
 const WRITE: &str = "write";
@@ -29,6 +32,7 @@ struct Change<'a> {
     value: Option<&'a Value>,
     invoked: usize,
     known: Option<usize>,
+    is_acknowledged: bool,
 }
 
 /// A successful final read.
@@ -79,11 +83,18 @@ pub(super) fn check(
     }
 
     let by_key = group_changes(history, &changes, &first_seen)?;
+    let mut misses: BTreeMap<&Value, usize> = BTreeMap::new();
     for read in &final_reads {
         for (key, changes) in &by_key {
-            read.check_key(key, changes, &mut findings);
+            let missed = read.check_key(key, changes, &mut findings);
+            if missed.is_some_and(|change| change.is_acknowledged) {
+                *misses.entry(*key).or_default() += 1;
+            }
         }
     }
+
+    // A change that some host still has is not lost for good.
+    let lost = misses.values().filter(|count| **count == final_reads.len());
 
     let acknowledged = changes.iter().filter_map(|one| find_ok_event(one)).count() as u64;
     let missing_evidence = if final_reads.is_empty() {
@@ -95,6 +106,7 @@ pub(super) fn check(
 
     let counts = vec![
         (ACKNOWLEDGED, acknowledged),
+        (LOST_ACKNOWLEDGED, lost.count() as u64),
         ("final_reads", final_reads.len() as u64),
     ];
     Ok(findings.into_report(counts, missing_evidence))
@@ -126,6 +138,7 @@ fn group_changes<'a>(
                 value,
                 invoked: operation.invoked,
                 known: find_ok_event(operation).into_iter().chain(seen).min(),
+                is_acknowledged: operation.outcome == Completion::Ok,
             });
         }
     }
@@ -139,14 +152,17 @@ impl Change<'_> {
 }
 
 impl FinalRead<'_> {
-    fn check_key(&self, key: &Value, changes: &[Change<'_>], findings: &mut Findings) {
+    /// Returns the last known change if this read contradicts it.
+    fn check_key<'a>(
+        &self,
+        key: &Value,
+        changes: &[Change<'a>],
+        findings: &mut Findings,
+    ) -> Option<Change<'a>> {
         // This change replaces all that any other known one does.
-        let Some(latest) = changes
+        let latest = *changes
             .iter()
-            .rfind(|one| one.is_known_before(self.invoked))
-        else {
-            return;
-        };
+            .rfind(|one| one.is_known_before(self.invoked))?;
         let is_replaced = |change: &Change<'_>| change.is_known_before(latest.invoked);
         let events = Vec::from_iter(latest.known.into_iter().chain([self.returned]));
         let name = || key.to_short_text();
@@ -156,20 +172,17 @@ impl FinalRead<'_> {
                 change.value.is_none() && change.invoked < self.returned && !is_replaced(change)
             };
 
-            if let Some(value) = latest.value.filter(|_| !changes.iter().any(is_excuse)) {
-                findings.record(WorkloadAnomaly::Lost, key, &events, || {
-                    let (key, value) = (name(), value.to_short_text());
-                    format!("the key {key} was set to {value}, but a final read lacks it")
-                });
-            }
-            return;
+            let value = latest.value.filter(|_| !changes.iter().any(is_excuse))?;
+            findings.record(WorkloadAnomaly::Lost, key, &events, || {
+                let (key, value) = (name(), value.to_short_text());
+                format!("the key {key} was set to {value}, but a final read lacks it")
+            });
+            return Some(latest);
         };
 
         let is_shown = |change: &&Change<'_>| change.value.is_some_and(|own| values.contains(&own));
         let stale = changes.iter().filter(is_shown).find(|one| is_replaced(one));
-        let Some(old) = stale.and_then(|change| change.value) else {
-            return;
-        };
+        let old = stale?.value?;
 
         let (kind, deed) = match latest.value {
             Some(new) => (
@@ -182,5 +195,6 @@ impl FinalRead<'_> {
             let (key, old) = (name(), old.to_short_text());
             format!("the key {key} was {deed}, but a final read has its older value {old}")
         });
+        Some(latest)
     }
 }

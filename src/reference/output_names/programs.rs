@@ -73,8 +73,8 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["stale"] as "{} | sets";
             /// the minimum, the quantiles 0.5, 0.95 and 0.99, and the maximum; needs times
             ["stable_latency_ms"] as "{} | sets";
-            /// lost elements that were acknowledged; acknowledged messages that no poll returned
-            ["lost_acknowledged"] as "{} | sets, kafka, total-queue";
+            /// lost elements that were acknowledged; acknowledged messages that no poll returned; keys whose last acknowledged change each final read lacks
+            ["lost_acknowledged"] as "{} | sets, kafka, total-queue, map";
             /// adds that a final read may have or not
             ["unknown"] as "{} | counters";
             /// successful final reads

@@ -1,6 +1,8 @@
 //! Tests of the workload `map`.
 
-use super::judge;
+use super::{judge, parse_history};
+use crate::check::SearchLimits;
+use crate::check::workloads::WorkloadChecker;
 
 const FIRST: &str = "0 write [1,7] -> [1,7]";
 
@@ -101,4 +103,27 @@ fn verdict_needs_a_change_and_a_final_read() {
         judge("map", &format!("{FIRST}; 9 read nil -> []")),
         "unknown"
     );
+}
+
+#[test]
+fn loss_counts_if_it_is_acknowledged_and_no_final_read_has_it() {
+    let checker = WorkloadChecker::from_name("map").unwrap();
+
+    for (rest, lost) in [
+        ("9 final-read nil -> [[1,7]]", 0),
+        ("9 final-read nil -> []; 8 final-read nil -> [[1,7]]", 0),
+        ("9 final-read nil -> []; 8 final-read nil -> []", 1),
+        (
+            "0 delete 1 -> 1; 0 write [2,8] -> [2,8]; 9 final-read nil -> [[1,7]]",
+            2,
+        ),
+        (
+            "1 write [1,8] -> info; 2 read nil -> [[1,8]]; 9 final-read nil -> [[1,7]]",
+            0,
+        ),
+    ] {
+        let history = parse_history(&format!("{FIRST}; {rest}"));
+        let report = checker.check_history(&history, None, SearchLimits::NONE);
+        assert_eq!(report.unwrap().lost_acknowledged(), Some(lost), "{rest}");
+    }
 }
