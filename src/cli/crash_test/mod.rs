@@ -130,6 +130,7 @@ fn list_notes<'a>(
         format!("`{name}` means a file on the simulated disk; give yours by its absolute path")
     });
 
+    #[expect(clippy::disallowed_methods, reason = "only a note depends on it")]
     let is_unset = |entry: &&String| !entry.contains('=') && std::env::var_os(entry).is_none();
     let variables = args.env.iter().filter(is_unset).map(|name| {
         format!("you have no variable `{name}`, so the commands get none; write `{name}=VALUE`")

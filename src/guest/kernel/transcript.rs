@@ -72,8 +72,12 @@ impl Transcript {
         };
         self.has_long_write |= count > 0 && count < borders;
 
-        let find_border = |index| (pages.start + index * borders / count) * PAGE_BYTES;
-        let within = (1..=count).map(|index| CallStage::Within(find_border(index) - written.start));
+        // Headers and checksums are often in the first or the last page, so a sample has both borders.
+        let find_border = |index: u64| {
+            let skipped = index * (borders - 1) / (count - 1).max(1);
+            (pages.start + 1 + skipped) * PAGE_BYTES
+        };
+        let within = (0..count).map(|index| CallStage::Within(find_border(index) - written.start));
 
         let lines = self.count_lines();
         for stage in [CallStage::Before]

@@ -139,6 +139,16 @@ fn kill_can_end_a_write_between_two_pages() {
 }
 
 #[test]
+fn long_write_is_killed_after_its_first_and_before_its_last_page() {
+    let run = "dd if=/dev/zero of=new bs=256K count=1";
+
+    for bytes in [4_096, 63 * 4_096] {
+        let check = format!("[ ! -e new ] || [ $(wc -c <new) != {bytes} ]");
+        test(&Folder::new("crash-test"), run, &check, "--only-kills").with(1);
+    }
+}
+
+#[test]
 fn kill_keeps_the_changes_of_a_mapping_until_its_call() {
     if !super::has_interpreter("python3") {
         return;
