@@ -41,7 +41,11 @@ impl FeatureConfig {
     pub(crate) fn expects(&self, feature: ClientFeature, client: &ProgramFile) -> bool {
         match (&self.client_features, &client.script) {
             (Some(names), _) => names.iter().any(|name| name == feature.name()),
-            (None, Some(script)) => script.contains(feature.name()),
+            (None, Some(script)) => {
+                let is_comment = |line: &str| line.starts_with('#') || line.starts_with("//");
+                let mut lines = script.lines().map(str::trim_start);
+                lines.any(|line| line.contains(feature.name()) && !is_comment(line))
+            }
             (None, None) => feature == ClientFeature::Leader,
         }
     }

@@ -135,6 +135,15 @@ fn cut_ends_the_requests_of_all_sessions() {
         assert_eq!(name_result(&results), expected);
         assert_eq!(results["protocol_counters"]["trial_cuts_unconfirmed"], 0);
     }
+
+    // The sessions ask at the same time, and the explanation must quote the right one.
+    let text = folder.atropos("run test.toml").with(1).unwrapped();
+    let find_element = |before: &str| text.split_once(before).unwrap().1.split(['`', ']']).next();
+    assert_eq!(
+        find_element("1. `enqueue "),
+        find_element(r#"[\"enqueue\", "#),
+        "{text}"
+    );
 }
 
 #[test]
