@@ -55,7 +55,9 @@ impl FromStr for TrialCut {
 
     fn from_str(text: &str) -> Result<Self, String> {
         parse(text).ok_or_else(|| {
-            format!("`{text}` is not a trial cut: expected cut57, cut57.3, cut57r3 or kill57")
+            format!(
+                "`{text}` is not a trial cut: expected cut57, cut57.3, cut57r3 or kill57, from 1 on"
+            )
         })
     }
 }

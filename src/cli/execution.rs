@@ -111,6 +111,12 @@ impl FinishedRun {
         Ok(run)
     }
 
+    /// True if a trial that had no time could still have failed the seed.
+    pub(super) fn lacks_trials(&self) -> bool {
+        let trials = self.outcome.private().trials.as_ref();
+        trials.is_some_and(|trials| trials.is_unfinished) && self.outcome.violation().is_none()
+    }
+
     /// The caller calculates the fingerprint of the scenario once. Variants and forks keep it.
     pub(super) fn run_one_of_many_seeds(
         runner: RunFunction<'_>,

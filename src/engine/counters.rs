@@ -53,7 +53,7 @@ macro_rules! counters {
 }
 
 counters! {
-    /// A node crashed.
+    /// A node crashed, or a `kill` or a `shutdown` ended its process.
     crashes: fault,
     /// A partition began, even if it blocked no message.
     partitions: fault,

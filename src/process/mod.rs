@@ -365,6 +365,12 @@ pub trait Payload: Clone + Debug + Hash {
         DEFAULT_MESSAGE_KIND
     }
 
+    /// Tells the connections between two real programs apart, and is the same in both directions.
+    #[doc(hidden)]
+    fn identify_connection(&self) -> u32 {
+        0
+    }
+
     /// Damages the payload with the random bits in `word`. Returns `None` if a checksum detects the
     /// damage.
     fn corrupt(&self, word: u64) -> Option<Self> {

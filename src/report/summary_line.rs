@@ -12,7 +12,7 @@ use crate::check::{
     ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, Report, Staleness,
     Verdict,
 };
-use crate::run::{CheckResult, LIMITS, LIVENESS, Outcome, PANIC};
+use crate::run::{CheckResult, FaultOccurrence, LIMITS, LIVENESS, Outcome, PANIC};
 
 /// Commands print the full reason for the verdict beside a summary line.
 const MAX_LENGTH: usize = 140;
@@ -296,9 +296,24 @@ fn summarize_valid_run(outcome: &Outcome, expected: Option<bool>) -> String {
         };
     }
 
+    // The counter has all three kinds, and the list of the faults can be incomplete.
+    let is_listed = outcome.strikes.len() < FaultOccurrence::MAX_RECORDED;
+    let [kills, shutdowns] = ["kill", "shutdown"].map(|kind| {
+        let faults = outcome.strikes.iter();
+        faults
+            .filter(|fault| is_listed && fault.kind == kind)
+            .count() as u64
+    });
+
     let counters = &outcome.counters;
     let events = [
-        (counters.crashes, "crash", "crashes"),
+        (
+            counters.crashes.saturating_sub(kills + shutdowns),
+            "crash",
+            "crashes",
+        ),
+        (kills, "kill", "kills"),
+        (shutdowns, "shutdown", "shutdowns"),
         (counters.pauses, "pause", "pauses"),
         (counters.partitions, "partition", "partitions"),
         (outcome.leader_changes, "leader change", "leader changes"),

@@ -200,6 +200,8 @@ pub struct MessageDetail<'a> {
     pub variant: u64,
     /// A response has the id of its request.
     pub request: Option<RequestId>,
+    /// Only real servers have several between two ends.
+    pub connection: u32,
     pub payload_hash: u64,
     pub bytes: u32,
     pub text: &'a dyn Fn() -> String,
@@ -345,6 +347,7 @@ pub(super) fn describe_message(
         kind: payload.name_kind(),
         variant: payload.hash_variant(),
         request,
+        connection: payload.find_connection(),
         payload_hash: payload.hash_content(),
         bytes: payload.count_bytes(),
         text: &|| format_event(node, payload, roles),

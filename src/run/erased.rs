@@ -68,6 +68,8 @@ pub(super) trait ErasedPayload: fmt::Debug {
 
     fn count_bytes(&self) -> u32;
 
+    fn find_connection(&self) -> u32;
+
     fn hash_variant(&self) -> u64;
 
     fn hash_content(&self) -> u64;
@@ -80,6 +82,10 @@ impl<T: Payload> ErasedPayload for T {
 
     fn count_bytes(&self) -> u32 {
         self.size()
+    }
+
+    fn find_connection(&self) -> u32 {
+        self.identify_connection()
     }
 
     fn hash_variant(&self) -> u64 {

@@ -148,7 +148,8 @@ impl<'a> Explanation<'a> {
     }
 
     /// Returns the index of the first fault that ends a process on a selected lane, from `since` to
-    /// the failure. A trial cut is the last such fault, and the run has passed without it.
+    /// the failure. A trial cut is the last such fault, and the run has passed without it. Otherwise, a
+    /// crash that has damaged a file precedes those that have not.
     fn find_crash(
         &self,
         since: SimTime,
@@ -164,7 +165,30 @@ impl<'a> Explanation<'a> {
 
         match has_cut {
             true => faults.rposition(is_candidate),
-            false => faults.position(is_candidate),
+            false => (faults.clone())
+                .position(|fault| is_candidate(fault) && self.precedes_damaged_start(fault))
+                .or_else(|| faults.position(is_candidate)),
         }
+    }
+
+    /// True if the host stays down from `fault` to the start that shows the likeliest damage.
+    fn precedes_damaged_start(&self, fault: &FaultPeriod) -> bool {
+        let Some((lane, start)) = self.damaged_start else {
+            return false;
+        };
+        let ends_at_start = |one: &FaultPeriod| {
+            one.kind == "crash" && one.lanes == [lane] && one.period.end == start
+        };
+
+        // A crash can take over from a kill.
+        let is_next =
+            |next: &FaultPeriod| next.exit.is_none() && next.period.start == fault.period.end;
+        let mut crashes = self
+            .recording
+            .faults
+            .iter()
+            .filter(|one| ends_at_start(one));
+        ends_at_start(fault)
+            || (fault.exit.is_some() && fault.lanes == [lane] && crashes.any(is_next))
     }
 }

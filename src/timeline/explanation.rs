@@ -63,6 +63,8 @@ pub(super) struct Explanation<'a> {
     pub(super) blamed_fault: Option<usize>,
     /// If there are several damages, the files that crashes have damaged, the likeliest cause first.
     pub(super) suspects: Vec<HostFile>,
+    /// The lane and the time of the restart that has shown the likeliest damage of a crash.
+    pub(super) damaged_start: Option<(usize, SimTime)>,
 }
 
 pub(super) struct Sentence {
@@ -103,6 +105,7 @@ impl<'a> Explanation<'a> {
             trail_steps: BTreeSet::new(),
             blamed_fault: None,
             suspects: Vec::new(),
+            damaged_start: None,
         };
 
         if let Some(violation) = &operations.violation {

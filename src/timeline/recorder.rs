@@ -318,6 +318,7 @@ impl<'a> RunRecorder<'a> {
             variant: message.variant,
             text,
             request,
+            connection: message.connection,
             origin,
             resumes: None,
             sent,

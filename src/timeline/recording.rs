@@ -88,6 +88,7 @@ pub(super) struct Message {
     pub(super) variant: u64,
     pub(super) text: String,
     pub(super) request: Option<RequestId>,
+    pub(super) connection: u32,
     /// `None` if the message was sent before the recording began.
     pub(super) origin: Option<Origin>,
     /// The earlier step whose output the process itself has held back.

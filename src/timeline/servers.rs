@@ -88,12 +88,49 @@ impl Watcher for Cancellable<'_> {
 impl Recording {
     /// Returns the last data that the client of `operation` has received while it was open.
     pub(super) fn find_answer(&self, operation: &PlacedOperation) -> Option<(usize, &Message)> {
-        self.messages.iter().enumerate().rfind(|(_, message)| {
-            message.to == operation.lane
-                && is_delivered_data(message)
+        let sent = self.messages.iter().enumerate().filter(|(_, message)| {
+            (message.to, &*message.kind) == (operation.lane, DATA)
                 && operation.start <= message.sent
-                && Some(message.ended) <= operation.end
+                && Some(message.sent) <= operation.end
+        });
+
+        // After a kill, the end of the connection brings the last data, and can overtake its segments.
+        let step = operation.return_step.map(|step| &self.steps[step]);
+        if step.is_some_and(|step| step.kind == "closed") {
+            return sent.max_by_key(|(index, _)| *index);
+        }
+
+        // The answers to several sessions can overtake each other.
+        sent.filter(|(_, message)| {
+            is_delivered_data(message) && Some(message.ended) <= operation.end
         })
+        .max_by_key(|(_, message)| message.ended)
+    }
+
+    /// Returns the first segments of the request and of the answer that ends with the message `last`.
+    fn find_exchange(&self, last: usize, operation: &PlacedOperation) -> Option<[usize; 2]> {
+        let end = &self.messages[last];
+        let is_answer = |index: &usize| self.messages[*index].from == end.from;
+
+        let is_of_connection = |index: &usize| {
+            let one = &self.messages[*index];
+            [(end.from, end.to), (end.to, end.from)].contains(&(one.from, one.to))
+                && one.connection == end.connection
+                && (is_delivered_data(one) || *index == last)
+        };
+        let earlier = Vec::from_iter((0..=last).rev().filter(is_of_connection));
+        let mut bursts = earlier.chunk_by(|one, other| is_answer(one) == is_answer(other));
+
+        // On a stream, earlier operations can have a part of each burst.
+        let mut find_start = || {
+            let burst = bursts.next()?;
+            let own = burst
+                .iter()
+                .rfind(|index| self.messages[**index].sent >= operation.start);
+            Some(*own.unwrap_or(&burst[0]))
+        };
+        let answer = find_start()?;
+        Some([find_start()?, answer])
     }
 
     /// The result of a repetition counts most, and then the strongest clue.
@@ -123,6 +160,14 @@ impl Recording {
             Reverse((rank, clue.map(Clue::rank)))
         });
         ranked
+    }
+
+    /// Returns `None` unless a crash has caused the damage, and the failure may need it.
+    fn locate_damage(&self, damage: &RankedDamage<'_>) -> Option<(usize, SimTime)> {
+        let file = damage.file.as_ref()?;
+        let is_needless = (self.damage_trial.as_ref()).is_some_and(|trial| trial.rank(file) < 0);
+
+        (!is_needless).then(|| (file.0.index(), self.find_time(damage.report)))
     }
 
     /// `lines` are the lines of the logs that may explain the failure.
@@ -183,10 +228,8 @@ impl Explanation<'_> {
         let (index, answer) = recording.find_answer(operation)?;
         let (host, name) = (answer.from, recording.label_lane(answer.from));
 
-        let mut messages = recording.messages[..index].iter().enumerate();
-        let (asked, request) = messages.rfind(|(_, message)| {
-            (message.from, message.to) == (operation.lane, host) && is_delivered_data(message)
-        })?;
+        let [asked, answered] = recording.find_exchange(index, operation)?;
+        let request = &recording.messages[asked];
 
         let text = format!("The client sent {} to {name}.", quote(&request.text));
         self.add(2, text, Some(Subject::Message(asked)));
@@ -200,7 +243,7 @@ impl Explanation<'_> {
         let is_alone = recording.nodes > 1 && !recording.messages.iter().any(is_from_peer);
         let text = format!(
             "{name} answered {} at {}{}.",
-            quote(&answer.text),
+            quote(&recording.messages[answered].text),
             format_time(answer.sent),
             if is_alone {
                 ", without waiting for another node"
@@ -208,7 +251,7 @@ impl Explanation<'_> {
                 ""
             }
         );
-        self.add(2, text, Some(Subject::Message(index)));
+        self.add(2, text, Some(Subject::Message(answered)));
 
         for peer in 0..recording.nodes {
             self.explain_lost_data(host, peer, request.ended);
@@ -239,6 +282,7 @@ impl Explanation<'_> {
 
         let ranked = recording.rank_damage(&damage, first, until);
         self.keep_suspects(&ranked);
+        self.damaged_start = ranked.first().and_then(|one| recording.locate_damage(one));
         if let Some(trial) = &recording.damage_trial {
             self.add(0, trial.describe(), None);
         }

@@ -18,7 +18,7 @@ pub(super) use table::SweepTable;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use clap::Args;
 use indicatif::ProgressBar;
@@ -672,15 +672,19 @@ fn run_all_seeds(
         let verification = Verification::select(scenario, plan.options.check_determinism, is_first);
         let known = (scenario, fingerprints[task.subject]);
         let (run, executables) = Executables::record(subject.find_home(), || {
+            let deadline = interrupt.clone();
+
             // A regression keeps its seed, so it gets no cut.
             let order = TrialOrder {
                 max_trials: task.regression.map(|_| 0),
+                listener: Some(Arc::new(move |_| !deadline.is_past_deadline())),
                 ..TrialOrder::default()
             };
             FinishedRun::search_seed(runner, (known, &seed), order, verification, &interrupt)
         });
 
         match run {
+            Ok(run) if run.lacks_trials() => Ok(None),
             Ok(run) => Ok(Some(Box::new((
                 run.discard_history_unless_failed(),
                 executables,

@@ -48,6 +48,18 @@ impl Content {
             && pairs.all(|(own, other)| own.0 == other.0 && Arc::ptr_eq(own.1, other.1))
     }
 
+    /// Returns the bytes of the pages that `other` does not share.
+    pub(super) fn count_own_bytes(&self, other: &Content) -> u64 {
+        if Arc::ptr_eq(&self.pages, &other.pages) {
+            return 0;
+        }
+
+        let own = self.pages.iter().filter(|(offset, page)| {
+            (other.pages.get(offset)).is_none_or(|known| !Arc::ptr_eq(page, known))
+        });
+        own.count() as u64 * PAGE_BYTES
+    }
+
     pub(super) fn has_page(&self, number: u64) -> bool {
         self.pages.contains_key(&(number * PAGE_BYTES))
     }

@@ -5,7 +5,7 @@ use std::fs;
 use std::hash::{Hash, Hasher};
 use std::io;
 
-use super::content::{ZEROS, find_pages};
+use super::content::{Content, ZEROS, find_pages};
 use super::crash::Loss;
 use super::crash_draws::{NextSequence, NumberedDraws};
 use super::disk::Disk;
@@ -187,6 +187,21 @@ fn describe_changes(file: &File) -> Option<UnsyncedPart> {
 impl DiskCopy {
     pub(crate) fn read_time(&self) -> SimTime {
         self.files.now
+    }
+
+    /// Returns the memory for the data that this copy does not share with an `earlier` one.
+    pub(crate) fn count_own_bytes(&self, earlier: &DiskCopy) -> u64 {
+        let none = Content::default();
+
+        let count = |(id, file): (&FileId, &File)| {
+            let known = earlier.files.files.get(id).map_or(&none, |old| &old.stored);
+            let unsynced = file.unsynced.0.iter().map(|edit| match &edit.what {
+                Edit::Write { bytes, .. } => bytes.len() as u64,
+                _ => 0,
+            });
+            file.stored.count_own_bytes(known) + unsynced.sum::<u64>()
+        };
+        self.files.files.iter().map(count).sum()
     }
 
     pub(crate) fn stop(&self, stop: DiskStop) -> DiskState<'_> {

@@ -190,6 +190,12 @@ impl Segment {
         find_host(self.to.host.into())
     }
 
+    /// The result is the same for both directions.
+    pub(crate) fn combine_ports(&self) -> u32 {
+        let (one, other) = (u32::from(self.from.port), u32::from(self.to.port));
+        (one.max(other) << 16) | one.min(other)
+    }
+
     pub(crate) fn count_bytes(&self) -> u32 {
         match &self.body {
             Body::Stream(stream) => (HEADER_BYTES + stream.bytes.len()) as u32,

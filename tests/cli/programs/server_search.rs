@@ -207,6 +207,7 @@ fn only_a_reported_leader_gets_faults() {
     for (client, key, has_leader) in [
         ("report_leader(host)", "", true),
         ("serve(Client)", "", false),
+        ("  # no leader\n// no leader\nserve(Client)", "", false),
         ("serve(Client)", "client_features = ['leader']", true),
         ("report_leader(host)", "client_features = []", false),
     ] {

@@ -1,15 +1,16 @@
 //! Sorts the points of a run into kinds, keeps copies of the cluster at some, and cuts the history.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use super::points::ClusterCopy;
 use crate::base::{ClientId, Digest, Draw, NodeId, RandomStream, RandomStreamId, Seed, SimTime};
 use crate::faults::CrashKind;
-use crate::guest::{Host, UnsyncedPart};
+use crate::guest::{DiskCopy, Host, UnsyncedPart};
 use crate::history::{Event, Function, Kind};
 use crate::protocols::program::client::WorkloadProgress;
 
-/// A copy takes little memory, but keeps the old versions of pages alive.
+/// A copy takes little memory, apart from the data that it keeps alive.
 const MAX_COPIES: usize = 5_000;
 /// A host is behind after so many acknowledged writes without a sync of its own.
 const MIN_MISSED_WRITES: usize = 8;
@@ -17,6 +18,8 @@ const MIN_MISSED_WRITES: usize = 8;
 #[derive(Clone, Copy)]
 pub(in crate::protocols::servers) struct Sampling {
     pub(in crate::protocols::servers) copies_per_kind: usize,
+    /// For the data that the copies keep alive. Beyond it, the most frequent kinds lose theirs.
+    pub(in crate::protocols::servers) max_bytes: u64,
     /// If false, all points of a kind have the same chance.
     pub(in crate::protocols::servers) keeps_first: bool,
 }
@@ -29,6 +32,10 @@ pub(in crate::protocols::servers) struct Recording {
     /// copies uses rough kinds, in which these are a mark of their own.
     samples: BTreeMap<u64, Sample>,
     copies: usize,
+    /// The sum over all points.
+    bytes: u64,
+    /// The latest copy of each disk.
+    disks: BTreeMap<usize, Rc<DiskCopy>>,
 
     /// Each event with the number of points that cannot have influenced it.
     history: Vec<(usize, Event)>,
@@ -42,6 +49,7 @@ pub(in crate::protocols::servers) struct Recording {
     promises_at_syncs: BTreeMap<NodeId, usize>,
 }
 
+#[derive(Default)]
 pub(super) struct Point {
     pub(super) number: u32,
     depth: usize,
@@ -54,6 +62,8 @@ pub(super) struct Point {
     /// Another host, which has missed many writes.
     pub(super) behind: Option<NodeId>,
     pub(super) copy: Option<ClusterCopy>,
+    /// The data that `copy` did not share with the one before it.
+    bytes: u64,
 }
 
 #[derive(Default)]
@@ -96,6 +106,7 @@ impl Sampling {
     /// Only tells the kinds.
     pub(in crate::protocols::servers) const NO_COPIES: Sampling = Sampling {
         copies_per_kind: 0,
+        max_bytes: 0,
         keeps_first: true,
     };
 }
@@ -119,6 +130,8 @@ impl Recording {
             points: Vec::new(),
             samples: BTreeMap::new(),
             copies: 0,
+            bytes: 0,
+            disks: BTreeMap::new(),
             history: Vec::new(),
             answers: BTreeMap::new(),
             open_operations: BTreeMap::new(),
@@ -202,6 +215,7 @@ impl Recording {
                 .collect(),
             kills,
             copy: None,
+            bytes: 0,
         };
 
         let kind = self.find_rough_kind(&point);
@@ -210,10 +224,38 @@ impl Recording {
     }
 
     pub(super) fn keep_copy(&mut self, copy: ClusterCopy) {
-        self.points
-            .last_mut()
-            .expect("a copy follows its point")
-            .copy = Some(copy);
+        let mut bytes = 0;
+        for (index, host) in copy.hosts.iter().enumerate() {
+            if let Some(host) = host
+                && let Some(earlier) = self.disks.insert(index, Rc::clone(&host.disk))
+            {
+                bytes += host.disk.count_own_bytes(&earlier);
+            }
+        }
+
+        let point = self.points.last_mut().expect("a copy follows its point");
+        point.copy = Some(copy);
+        self.charge_last_point(bytes);
+    }
+
+    fn charge_last_point(&mut self, bytes: u64) {
+        self.points.last_mut().expect("there is a point").bytes = bytes;
+        self.bytes += bytes;
+
+        while self.bytes > self.sampling.max_bytes && self.copies > 1 {
+            let samples = self.samples.values_mut().filter(|one| !one.kept.is_empty());
+            let sample = samples.max_by_key(|one| (one.kept.len(), one.count));
+            let index = sample.and_then(|one| one.kept.pop());
+
+            self.copies -= 1;
+            self.drop_copy(index.expect("each copy is in a sample"));
+        }
+    }
+
+    fn drop_copy(&mut self, index: usize) {
+        let point = &mut self.points[index];
+        point.copy = None;
+        self.bytes -= std::mem::take(&mut point.bytes);
     }
 
     fn find_host_behind(&self, own: NodeId, nodes: u32) -> Option<NodeId> {
@@ -258,7 +300,8 @@ impl Recording {
         let Some(slot) = slot.filter(|_| !self.sampling.keeps_first) else {
             return false;
         };
-        self.points[std::mem::replace(slot, index)].copy = None;
+        let replaced = std::mem::replace(slot, index);
+        self.drop_copy(replaced);
         true
     }
 
@@ -338,6 +381,27 @@ fn hash_without_digits(text: &str) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn frequent_kinds_give_up_their_copies_for_lack_of_memory() {
+        let sampling = Sampling {
+            copies_per_kind: 3,
+            max_bytes: 30,
+            keeps_first: true,
+        };
+        let mut recording = Recording::new(sampling, Seed(0));
+
+        for kind in [1, 1, 1, 1, 2, 2, 3, 4] {
+            recording.points.push(Point::default());
+            if recording.sample_last_point(kind) {
+                recording.charge_last_point(10);
+            }
+            assert!(recording.bytes <= 30);
+        }
+
+        let kept = recording.samples.values().map(|sample| sample.kept.len());
+        assert_eq!(Vec::from_iter(kept), [0, 1, 1, 1]);
+    }
 
     #[test]
     fn numbers_of_files_make_no_kind() {

@@ -19,6 +19,11 @@ const TRIALS_OF_CRASH_TEST: u64 = 2_000;
 const TRIALS_PER_SECOND_CUT: u64 = 4;
 /// A failure after a kill is the more severe one. Further kills take turns with the power cuts.
 const FIRST_KILLS: u64 = 32;
+/// For the copies of a run, and again for those of all recoveries. A store that rewrites its files
+/// would otherwise fill gigabytes with their old versions.
+const MAX_COPIED_BYTES: u64 = 512 << 20;
+/// After a server has not recovered, at most so many further trials look for a wrong answer.
+const TRIALS_AFTER_OUTAGE: u64 = 50;
 
 pub(in crate::protocols::servers) struct Trials {
     order: TrialOrder,
@@ -154,6 +159,7 @@ impl Trials {
                 true => usize::MAX,
                 false => (self.max_trials / 4).max(3) as usize,
             },
+            max_bytes: MAX_COPIED_BYTES,
             // An earlier cut has fewer faults before it.
             keeps_first: self.find_focus(0).is_some(),
         }
@@ -183,7 +189,7 @@ impl Trials {
             }
 
             // A turn without a new state costs about as much as a trial.
-            if self.account.trials.max(idle_turns) == self.max_trials {
+            if self.account.trials.max(idle_turns) >= self.max_trials {
                 break Coverage::UntilCount;
             }
             let is_late =
@@ -212,6 +218,7 @@ impl Trials {
         self.account.suspects.truncate(self.order.max_suspects);
 
         self.account.coverage = self.is_crash_test.then_some(coverage);
+        self.account.is_unfinished = coverage == Coverage::UntilTime;
         self.account
     }
 
@@ -397,6 +404,7 @@ impl Trials {
 
         (cuts < max_cuts).then_some(Sampling {
             copies_per_kind: 1,
+            max_bytes: MAX_COPIED_BYTES / self.max_trials.min(64),
             keeps_first: false,
         })
     }
@@ -454,6 +462,7 @@ impl Trials {
                 is_outage: true, ..
             } if focus.is_none() && !self.is_crash_test => {
                 self.outages.push(trial.cuts.clone());
+                self.max_trials = self.max_trials.min(account.trials + TRIALS_AFTER_OUTAGE);
             }
             TrialResult::Failed {
                 kind, complaint, ..

@@ -75,6 +75,29 @@ fn frequent_exit_hides_no_loss() {
 }
 
 #[test]
+fn exit_is_reported_long_before_the_last_trial() {
+    let top = SHORT.replace("300ms", "1s");
+    let folder = write_scenario("g-set", "exits-in-recovery", &top, "trial_cuts = 5000");
+
+    let results = run(&folder, 1);
+    assert_eq!(results["protocol_counters"]["trial_cuts"], 51);
+}
+
+#[test]
+fn sweep_abandons_a_seed_whose_trials_lack_time() {
+    let folder = create_gallery("g-set", "", 2);
+
+    let ended = folder
+        .atropos("sweep test.toml --for 1ms --threads 1")
+        .with(3);
+    assert!(
+        ended.err.contains("before it had a verdict"),
+        "{}",
+        ended.err
+    );
+}
+
+#[test]
 fn exit_after_a_plain_loss_is_reported_first() {
     let folder = create_gallery("g-set", "exits-in-recovery", 8);
 
@@ -212,6 +235,39 @@ fn explanation_blames_the_cut_and_no_earlier_crash() {
     let text = folder.atropos("run test.toml").with(1).unwrapped();
     assert!(text.contains("a crash erased"), "{text}");
     assert!(!text.contains("At 0.03s, a crash erased"), "{text}");
+}
+
+#[test]
+fn explanation_blames_the_crash_that_has_damaged_a_file() {
+    let fault = |kind: &str, after: &str| {
+        let when = format!("{{ moment = 'answers-unsynced', nth = 3, after = '{after}' }}");
+        format!("{{ kind = '{kind}', target = 0, for = '1ms', when = {when} }}")
+    };
+    let (kill, crash) = (fault("kill", "0s"), fault("crash", "2ms"));
+    let top = format!("{SHORT}\ndisk.sync = '10ms'\nfaults = [{kill}, {crash}]");
+    let folder = write_scenario("g-set", "syncs-late", &top, "");
+
+    // A crash can also keep the write.
+    let mut runs = (0..30).map(|seed| folder.atropos(&format!("run test.toml --seed {seed}")));
+    for _ in 0..2 {
+        let text = runs
+            .find(|ended| ended.code == Some(1))
+            .unwrap()
+            .unwrapped();
+        assert!(text.contains("a crash erased"), "{text}");
+    }
+}
+
+#[test]
+fn kill_is_not_called_a_crash() {
+    let faults = "faults = [{ kind = 'kill', target = 0, at = '100ms', for = '1ms' }]";
+    let folder = write_scenario("g-set", "", &format!("{SHORT}\n{faults}"), "");
+
+    let text = folder.atropos("run test.toml --seed 0").with(0).unwrapped();
+    assert!(text.contains(" operations, 1 kill."), "{text}");
+
+    let log = folder.read("results/test/0x0/n0.log");
+    assert_eq!(log.matches("atropos: after a kill").count(), 1, "{log}");
 }
 
 #[test]
