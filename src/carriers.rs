@@ -18,7 +18,7 @@
 use crate::base::keys::{Key, KeyKind, Target, Variation, VariedValue};
 use crate::base::{Fork, ForkedSeed, Seed, SimTime, Survivors, TrialCut};
 use crate::faults::{Action, FaultAction};
-use crate::guest::ServerConfig;
+use crate::guest::{ServerConfig, ServiceConfig, Services};
 use crate::run::{Outcome, PrivateOutcome};
 use crate::scenario::{NodeKind, PrivatePart, ProtocolSpec, Scenario};
 
@@ -238,7 +238,13 @@ impl Key {
 
     /// True for a key such as `servers.files`, whose table has any names.
     pub(crate) fn is_table_of_texts(&self) -> bool {
-        self.kind == KeyKind::ProtocolSettings && ServerConfig::KEYS.iter().any(|own| own.is(self))
+        let mut keys = ServerConfig::KEYS.iter().chain(ServiceConfig::KEYS);
+        self.kind == KeyKind::ProtocolSettings && keys.any(|own| own.is(self))
+    }
+
+    /// True for `servers.services`, whose table has a table for each service.
+    pub(crate) fn is_table_of_services(&self) -> bool {
+        self.name == Services::KEY && self.is_table_of_texts()
     }
 }
 

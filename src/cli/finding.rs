@@ -11,6 +11,7 @@ use super::Result;
 use super::results_folder::{find_log_files, list_errors};
 use super::scenario_file::ReferencedFiles;
 use super::shrink::copy_referenced_files;
+use crate::base::NodeId;
 use crate::base::keys::ProgramFile;
 use crate::guest::{NodeLog, UsedFiles};
 use crate::history::write_jsonl_with_errors;
@@ -124,7 +125,7 @@ impl Finding<'_> {
              {violation}\n\
              ## What happened\n\n\
              {explanation}\n\
-             `n0.log` has the output of the first server, and `c0.log` that of the first client. \
+             `{first_log}` has the output of the first server, and `c0.log` that of the first client. \
              Each line begins with its time in seconds. `history.jsonl` has the operations.\n\n\
              ## Repeat it\n\n\
              `scenario.toml` has the commands, the files and the faults. Install its servers and the \
@@ -146,6 +147,7 @@ impl Finding<'_> {
              {versions}\n\
              Add the version of the driver, and any other that is missing, before you hand this over.\n",
             name = escape_controls(&scenario.name),
+            first_log = scenario.name_hosts().name_files(NodeId(0)) + ".log",
             violation = quote_as_block(violation.as_deref().into_iter()),
             explanation = quote_as_block(self.explanation.iter().map(String::as_str)),
             programs = quote_as_block(programs.iter().map(String::as_str)),

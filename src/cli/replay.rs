@@ -59,9 +59,9 @@ pub(super) struct ReplayArguments {
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     #[arg(value_parser = PossibleValuesParser::new(list_event_kinds()))]
     kind: Vec<String>,
-    /// Print only events of these nodes, such as n0,n2. Can be repeated
-    #[arg(long, value_name = "NODE", value_delimiter = ',', value_parser = parse_node)]
-    node: Vec<NodeId>,
+    /// Print only events of these nodes, such as n0,n2, or of named hosts and services. Can be repeated
+    #[arg(long, value_name = "NODE", value_delimiter = ',')]
+    node: Vec<String>,
     /// Also print each system call of native programs and servers, as an event of the kind observe.
     /// The calls of a server's clients go to their logs
     #[arg(long)]
@@ -87,11 +87,27 @@ fn list_event_kinds() -> impl Iterator<Item = PossibleValue> {
         .map(|(kind, description)| PossibleValue::new(*kind).help(*description))
 }
 
-fn parse_node(text: &str) -> Result<NodeId, String> {
-    let number = text.strip_prefix('n').unwrap_or(text).parse();
-    number
-        .map(NodeId)
-        .map_err(|_| "expected a node such as n0".to_owned())
+/// `name` is a node, or a host or a service of real servers.
+fn find_nodes(name: &str, scenario: &Scenario) -> Result<Vec<NodeId>> {
+    let services = scenario.services();
+    if let Some(service) = services.find(name) {
+        return Ok(service.list_nodes().collect());
+    }
+
+    let number = name.strip_prefix('n').unwrap_or(name).parse().ok();
+    let problem = match services.name_hosts().find_node(name).or(number.map(NodeId)) {
+        Some(node) if node.0 < scenario.nodes => return Ok(vec![node]),
+        Some(node) => {
+            let last = NodeId(scenario.nodes - 1);
+            format!("there is no node {node}: the last node is {last}")
+        }
+        None => {
+            let names = services.0.iter().map(|one| format!(", or {}", one.name));
+            let (name, names) = (name.escape_debug(), String::from_iter(names));
+            format!("invalid value `{name}` for --node: expected a node such as n0{names}")
+        }
+    };
+    Err(CommandError::Input(problem))
 }
 
 impl ReplayArguments {
@@ -142,13 +158,16 @@ impl ReplayArguments {
         Err(CommandError::Input(problem))
     }
 
-    fn check_filters(&self, scenario: &Scenario) -> Result<()> {
-        if let Some(node) = self.node.iter().find(|node| node.0 >= scenario.nodes) {
-            let last = NodeId(scenario.nodes - 1);
-            return Err(CommandError::Input(format!(
-                "there is no node {node}: the last node is {last}"
-            )));
+    fn list_nodes(&self, scenario: &Scenario) -> Result<Vec<NodeId>> {
+        let mut nodes = Vec::new();
+        for name in &self.node {
+            nodes.extend(find_nodes(name, scenario)?);
         }
+        Ok(nodes)
+    }
+
+    fn check_filters(&self, scenario: &Scenario) -> Result<()> {
+        self.list_nodes(scenario)?;
 
         if self.find_viewer_format().is_some() && !(self.node.is_empty() && self.kind.is_empty()) {
             let why = "--trace chrome and --trace shiviz need both ends of each message";
@@ -160,7 +179,8 @@ impl ReplayArguments {
         Ok(())
     }
 
-    fn selects_event(&self, line: &TraceLine) -> bool {
+    /// `nodes` are those of `--node`.
+    fn selects_event(&self, nodes: &[NodeId], line: &TraceLine) -> bool {
         let TraceLine {
             time, kind, place, ..
         } = line;
@@ -179,7 +199,7 @@ impl ReplayArguments {
         self.from.is_none_or(|from| *time >= from)
             && self.until.is_none_or(|until| *time < until)
             && (self.kind.is_empty() || self.kind.iter().any(is_selected))
-            && (self.node.is_empty() || !has_place || self.node.iter().any(is_at_node))
+            && (nodes.is_empty() || !has_place || nodes.iter().any(is_at_node))
     }
 }
 
@@ -296,6 +316,7 @@ fn run_with_trace(
 ) -> Result<TracedRun> {
     let mut tracer = TraceWriter::new(
         args,
+        args.list_nodes(scenario)?,
         folder,
         &mut *session.out,
         session.quiet,
@@ -441,6 +462,8 @@ struct TraceWriter<'a> {
     /// run.
     line: Option<TraceLine>,
     args: &'a ReplayArguments,
+    /// Those of `--node`.
+    nodes: Vec<NodeId>,
     /// If `| head` closes the pipe, the run continues and its results are saved.
     out: Option<&'a mut dyn Write>,
     /// If false, long lines are shortened, and similar lines are omitted.
@@ -483,6 +506,7 @@ impl<'a> TraceWriter<'a> {
     /// `folder` may contain the event digests of an earlier run, for comparison with the replay.
     fn new(
         args: &'a ReplayArguments,
+        nodes: Vec<NodeId>,
         folder: &Path,
         out: &'a mut dyn Write,
         is_quiet: bool,
@@ -501,6 +525,7 @@ impl<'a> TraceWriter<'a> {
             recorder: EventDigestRecorder::new(earlier_trail.unwrap_or_default()),
             line: None,
             args,
+            nodes,
             out: prints_lines.then_some(out),
             prints_everything: is_verbose || args.trace.is_some() || args.calls,
             roles: NodeRoles::default(),
@@ -521,7 +546,7 @@ impl<'a> TraceWriter<'a> {
     }
 
     fn buffer_line_if_selected(&mut self, line: &TraceLine) {
-        if self.out.is_none() || !self.args.selects_event(line) {
+        if self.out.is_none() || !self.args.selects_event(&self.nodes, line) {
             return;
         }
 

@@ -508,7 +508,7 @@ pub(super) fn find_log_files(folder: &Path) -> Vec<String> {
         let node = name
             .strip_prefix(['n', 'c'])
             .and_then(|rest| rest.strip_suffix(".log"))
-            .map(|rest| rest.trim_end_matches(".files"));
+            .and_then(|rest| rest.trim_end_matches(".files").split('-').next());
         node.is_some_and(|node| node.parse::<u32>().is_ok())
     };
 

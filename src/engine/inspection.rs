@@ -4,6 +4,7 @@ use super::availability::ClusterView;
 use super::event::Event;
 use super::world::World;
 use crate::base::{Address, ClientId, NodeId, SimDuration, SimTime};
+use crate::faults::GroupLimit;
 use crate::history::Value;
 use crate::network::Partitions;
 use crate::process::{AbstractState, Process, Quorum, count_hashed_bytes};
@@ -110,7 +111,24 @@ impl<P: Process, C> World<P, C> {
         let list_intact = || self.view().filter_nodes(&is_intact);
         let is_damaged =
             disks.is_disk_damaged(node) && !(P::RECOVERS && disks.has_lost_records(node));
+
+        // Only the other hosts of its service can have the data of a host.
+        let has_copies = |service: &GroupLimit| {
+            let intact = service
+                .nodes
+                .clone()
+                .map(NodeId)
+                .filter(|one| is_intact(*one));
+            !service.is_spared && 2 * intact.count() > service.nodes.len()
+        };
+
         disks.is_disk_damage_allowed(node)
+            && self
+                .core
+                .env
+                .schedule
+                .find_service(node)
+                .is_none_or(has_copies)
             && (is_damaged || self.view().is_majority_of_voters(&list_intact()))
     }
 

@@ -28,7 +28,7 @@ pub use moments::{FaultTrigger, MOMENT_CONDITION};
 pub use partitions::PartitionShape;
 #[doc(hidden)]
 pub use schedule::FaultAction;
-pub(crate) use schedule::ScheduledFault;
+pub(crate) use schedule::{CommandReach, GroupLimit, ScheduledFault};
 pub use schedule::{Healing, When};
 pub(crate) use trial_cuts::{Coverage, CrashKind, TrialAccount, TrialFocus, TrialOrder};
 

@@ -1,6 +1,7 @@
 //! The fault schedule: what each fault does, and when it occurs.
 
 use std::fmt;
+use std::ops::Range;
 
 use super::partitions::explain_ineffective_partition;
 use super::{
@@ -95,6 +96,35 @@ pub enum FaultAction {
     Kill(Target),
     /// The process may hand over, and then ends.
     Shutdown(Target),
+}
+
+/// What the engine knows about an admin command of real servers.
+#[derive(Clone, Debug)]
+pub(crate) struct CommandReach {
+    pub(crate) name: &'static str,
+    /// The nodes on which it can have an effect.
+    pub(crate) nodes: Vec<NodeId>,
+    /// True if `max_down` limits it.
+    pub(crate) takes_node_down: bool,
+}
+
+impl CommandReach {
+    pub(crate) fn find<'a>(all: &'a [Self], action: &FaultAction) -> Option<&'a Self> {
+        let FaultAction::Admin { command, .. } = action else {
+            return None;
+        };
+
+        let name = command.split_whitespace().next()?;
+        all.iter().find(|one| one.name == name)
+    }
+}
+
+/// What faults may do to the hosts of one service.
+#[derive(Clone, Debug)]
+pub(crate) struct GroupLimit {
+    pub(crate) nodes: Range<u32>,
+    pub(crate) max_down: Option<u32>,
+    pub(crate) is_spared: bool,
 }
 
 impl ScheduledFault {
@@ -454,6 +484,18 @@ impl FaultAction {
                 | FaultAction::CrashLoop { .. }
                 | FaultAction::RollingRestart { .. }
         )
+    }
+
+    /// False for the faults of links and messages, and for those that can also help a node.
+    pub(crate) fn hits_hosts(&self) -> bool {
+        self.takes_nodes_down()
+            || matches!(
+                self,
+                FaultAction::Pause(_)
+                    | FaultAction::SlowNode { .. }
+                    | FaultAction::Disk { .. }
+                    | FaultAction::Clock { .. }
+            )
     }
 
     /// Returns true if the action crashes nodes, or causes disk errors, after which most nodes stop.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::kernel::{DATA, Kernel, TEMPORARY, copy_with_holes, find_ip_address};
 use super::scratch::remove_folder;
+use super::services::Services;
 use super::wire::{MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER, USER};
 use crate::base::{Address, ClientId, NodeId};
 
@@ -19,13 +20,24 @@ const FOLDERS_IN_MEMORY: [&str; 2] = ["dev/shm", "tmp"];
 pub(super) fn write_system_files(
     own: Address,
     [nodes, clients]: [u32; 2],
+    services: &Services,
     kernel: &mut Kernel,
 ) -> io::Result<()> {
     let nodes = (0..nodes).map(|node| Address::from(NodeId(node)));
     let clients = (0..clients).map(|client| Address::from(ClientId(client)));
     let hosts: String = nodes
         .chain(clients)
-        .map(|host| format!("{} {host}\n", find_ip_address(host)))
+        .map(|host| {
+            let mut names = services.list_names(host);
+
+            // With a final dot, a name of DNS is the same name.
+            if !services.is_empty() {
+                names.extend(Vec::from_iter(names.iter().map(|name| format!("{name}."))));
+            }
+
+            let names = names.join(" ");
+            format!("{} {names}\n", find_ip_address(host))
+        })
         .collect();
 
     let users = format!(
@@ -35,7 +47,7 @@ pub(super) fn write_system_files(
     );
     let files = [
         ("hosts", format!("127.0.0.1 localhost\n{hosts}")),
-        ("hostname", format!("{own}\n")),
+        ("hostname", format!("{}\n", services.list_names(own)[0])),
         (
             "machine-id",
             format!("{:032x}\n", find_ip_address(own).to_bits()),

@@ -4,15 +4,18 @@ use std::convert::Infallible;
 use std::path::PathBuf;
 
 use super::kernel::{DamageKind, FileSystemKind, KernelLink};
+use super::services::Services;
 use super::{Guest, GuestFailure};
 use crate::base::keys::{
     KeyKind, ProgramFile, SettingType, SettingValue, Settings, choices, settings,
 };
 use crate::base::{Address, SimDuration};
 
-// The built-in commands that the search uses by name.
+// The built-in commands that other folders use by name.
 pub(crate) const BLOCK_CLIENTS: &str = "block-clients";
 pub(crate) const KILL_CHILD: &str = "kill-child";
+pub(crate) const KILL_PROCESS: &str = "kill-process";
+pub(crate) const PAUSE_PROCESS: &str = "pause-process";
 pub(crate) const SILENCE_CLIENTS: &str = "silence-clients";
 
 settings! {
@@ -20,8 +23,8 @@ settings! {
     #[derive(Clone, PartialEq, Debug)]
     pub(crate) struct ServerConfig {
         /// The commands that each host starts, such as `["redis-server redis.conf"]`. A command is a
-        /// template. It has words and quotes as in a shell, and can begin with `NAME=VALUE`. Only a
-        /// crash test has none.
+        /// template. It has words and quotes as in a shell, and can begin with `NAME=VALUE`. A
+        /// crash test has none, and each of the `services` has its own.
         pub(crate) processes: Vec<String> = Vec::new(), KeyKind::Texts;
         /// The files in the working folder of each host, as a table from their paths to templates.
         /// A template can use `name`, `address`, `id`, `hosts`, `bin` and the `variables` in the
@@ -36,6 +39,12 @@ settings! {
         /// Commands that the first host runs one after another to form the cluster, once the
         /// `processes` have started. Each is repeated until it exits with 0. Clients wait for them.
         pub(crate) form: Vec<String> = Vec::new(), KeyKind::Texts;
+        /// The named services of a system whose hosts differ, each in a table such as
+        /// `[servers.services.db]`. The value must be the same on all nodes.
+        pub(crate) services: Services = Services::default(), KeyKind::ProtocolSettings;
+        /// The `services` to whose hosts the clients are dealt. The key is needed if several have
+        /// `processes`.
+        pub(crate) clients_ask: Vec<String> = Vec::new(), KeyKind::Texts;
         /// If true, the cluster starts before the run, without faults. The run and its times begin
         /// when all clients have answered `init`. The key `form` has the same effect.
         pub(crate) await_ready: bool = const { false };
@@ -152,6 +161,12 @@ impl NamedTexts {
     pub(crate) fn find(&self, name: &str) -> Option<&str> {
         let (_, text) = self.0.iter().find(|(own, _)| *own == name)?;
         Some(text)
+    }
+
+    /// The texts of `more` replace those with the same names.
+    pub(super) fn add(&mut self, more: &NamedTexts) {
+        self.0.retain(|(name, _)| more.find(name).is_none());
+        self.0.extend_from_slice(&more.0);
     }
 }
 

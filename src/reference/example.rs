@@ -69,6 +69,8 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "servers.run" => "\"tool write db\"",
         "servers.check" => "\"tool verify db\"",
         "servers.form" => "[\"admin-tool init\"]",
+        "servers.services" => "{ db = { hosts = 3, processes = [\"db-server\"] } }",
+        "servers.clients_ask" => "[\"db\"]",
         "servers.commands" => "{ remove = \"admin-tool remove {{ peer.name }}\" }",
         "servers.client_features" => "[\"leader\"]",
         "servers.removals" => "[\"remove\"]",
@@ -107,6 +109,21 @@ pub(super) fn list_required_lines(protocol: &ProtocolSpec) -> &'static [&'static
 
 /// The first two are required, and take the place of the required lines of servers.
 const KEYS_OF_CRASH_TESTS: [&str; 3] = ["run", "check", "only_kills"];
+
+/// They take the place of `processes`.
+const KEYS_OF_SERVICES: [&str; 2] = ["services", "clients_ask"];
+const TWO_SERVICES: &str = r#"[servers]
+client = "client.py"
+clients_ask = ["app"]
+
+[servers.services.app]
+processes = ["app-server --database db"]
+depends_on = ["db"]
+
+[servers.services.db]
+processes = ["db-server"]
+health = "db-tool ping"
+"#;
 
 const TWO_RACKS: &str = "[topology]\nnodes = [\"eu-west-1/a/r1\", \"eu-west-1/b/r1\"]\n\n";
 
@@ -197,6 +214,13 @@ impl Reference {
             let lines =
                 self.format_example_lines("servers", entry.section.keys.iter().filter(is_shown));
             return Some(format!("nodes = 1\n\n[servers]\n{lines}"));
+        }
+
+        if let Topic::Key(entry, key) = topic
+            && entry.section.name == "servers"
+            && KEYS_OF_SERVICES.contains(&key.name)
+        {
+            return Some(TWO_SERVICES.to_owned());
         }
 
         let example = self.create_example_lines(topic)?;

@@ -9,6 +9,7 @@ use crate::base::keys::{CheckSpec, Key, KeyKind, Moment, ScenarioItem};
 use crate::check::transactions::{AnomalyType, IsolationLevel};
 use crate::engine::COUNTERS;
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
+use crate::guest::ServiceConfig;
 use crate::registry::PROTOCOLS;
 use crate::scenario::{ProtocolSpec, ScenarioSection, list_protocol_checks, list_valid_names};
 
@@ -236,6 +237,11 @@ impl Reference {
                 "tolerated by",
                 self.describe_protocols_tolerating_fault(key.name),
             ));
+        }
+
+        if key.is_table_of_services() {
+            let keys = ServiceConfig::KEYS.iter();
+            rows.extend(keys.map(|own| (own.name, own.doc.to_owned())));
         }
 
         if let KeyKind::Latency | KeyKind::DurationOrLatency { .. } = key.kind {

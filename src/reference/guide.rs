@@ -11,6 +11,7 @@ use super::{NameCategory, Reference, Topic, join_key_path};
 use crate::base::keys::{Key, KeyKind, Target};
 use crate::engine::{COUNTERS, CounterSpec};
 use crate::faults::{FaultKind, SECTION, list_schedulable_fault_kinds};
+use crate::guest::ServiceConfig;
 use crate::scenario::{OBSERVATIONS, ProtocolSpec, ScenarioSection};
 
 const KEY_COLUMNS: [&str; 5] = ["key", "type", "unit, range", "default", "meaning"];
@@ -241,7 +242,13 @@ impl Reference {
 
     fn create_section_chapter(&self, entry: &ScenarioSection, layout: Layout) -> Chapter {
         let section = &entry.section;
-        let keys = self.format_key_table(section.name, section.keys);
+        let mut keys = self.format_key_table(section.name, section.keys);
+
+        if let Some(key) = section.keys.iter().find(|key| key.is_table_of_services()) {
+            let path = join_key_path(section.name, key.name);
+            let own = self.format_key_table(&path, ServiceConfig::KEYS);
+            keys += &format!("\nA table `[{path}.NAME]` has these keys:\n\n{own}");
+        }
 
         let mut text = section.doc.to_owned();
         if matches!(layout, Layout::Pages) {

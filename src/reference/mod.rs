@@ -211,6 +211,12 @@ impl Reference {
             .collect::<Vec<_>>()
             .join(".");
 
+        // One topic has the keys of all services.
+        let query = match query.find("services.") {
+            Some(start) if matches!(&query[..start], "" | "servers.") => "servers.services".into(),
+            _ => query,
+        };
+
         let all = self.list_all_topics();
         let topics = select_topics(&all, &query);
         if topics.is_empty()

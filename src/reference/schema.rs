@@ -12,6 +12,7 @@ use super::Reference;
 use crate::base::keys::{AdminCommand, Key, KeyKind, ScenarioItem, Target};
 use crate::base::{SimDuration, SortIndirectly};
 use crate::faults::{FaultKind, MOMENT_CONDITION, SECTION as FAULTS, list_schedulable_fault_kinds};
+use crate::guest::ServiceConfig;
 use crate::network::topology::SECTION as TOPOLOGY;
 use crate::scenario::sections::{
     CONTESTANT, EXPECT, MAX_NODES, SHARED, SHARED_BY_VARIANTS, VARIANT, VERDICTS,
@@ -122,6 +123,11 @@ impl Reference {
         let mut schema = self.create_value_schema(key.kind);
         if key.name == "extends" {
             schema["minLength"] = 1.into();
+        }
+
+        if key.is_table_of_services() {
+            let keys = self.create_key_schemas(ServiceConfig::KEYS);
+            schema["additionalProperties"] = create_strict_table_schema(&keys);
         }
 
         schema["description"] = key.doc.into();
@@ -252,7 +258,14 @@ impl Reference {
     }
 
     fn create_schema_definitions(&self) -> Value {
-        let roles = self.list_node_roles();
+        let mut roles = self.list_node_roles();
+
+        // A scenario names its own services.
+        let mut protocols = self.protocols.iter();
+        if protocols.any(|protocol| protocol.node_kind() == NodeKind::Servers) {
+            roles = vec![r"[\w-]+"];
+        }
+
         let count = json!({ "type": "integer", "minimum": 1, "maximum": MAX_NODES - 1 });
         let random = json!({
             "type": "object",

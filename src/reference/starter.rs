@@ -223,10 +223,12 @@ impl Reference {
                 _ if is_required => example + "\n",
                 // The example names a file that does not exist.
                 "servers.bin" => format_toml_comment(&example),
-                // A crash test has no `processes`.
-                "servers.run" | "servers.check" | "servers.only_kills" => {
-                    format_toml_comment(&example)
-                }
+                // A crash test has no `processes`, and services have their own.
+                "servers.run"
+                | "servers.check"
+                | "servers.only_kills"
+                | "servers.services"
+                | "servers.clients_ask" => format_toml_comment(&example),
                 "nodes" if has_fixed_roles => format_toml_comment(&default),
                 "duration" | "nodes" => default + "\n",
                 // The example value of `extends` names a file that does not exist.

@@ -40,6 +40,7 @@ pub(super) enum CaveatKind {
     Detour,
     RestartedProcess,
     FailedShutdown,
+    UnawaitedScript,
     ClientWarning,
     FailedClient,
     StrayOutput,

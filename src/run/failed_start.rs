@@ -74,7 +74,13 @@ pub(crate) fn judge_failed_start(
 
     match (failure, is_avoidable) {
         (Failure::StartOfServer, false) => {
-            let remedy = "check the command and its files, or set `restart_after`";
+            let remedy = match scenario.services().is_empty() {
+                true => "check the command and its files, or set `restart_after`",
+                false => {
+                    "check the command and its files, or set `restart_after`; `depends_on` waits \
+                     only for the start of a service that has neither `form` nor `health`"
+                }
+            };
             refuse_scenario(outcome, remedy);
         }
         (Failure::StartOfProgram, false) => refuse_scenario(outcome, "check its command"),

@@ -5,6 +5,7 @@
 use std::ops::Range;
 
 use crate::base::NodeId;
+use crate::guest::HostNames;
 use crate::scenario::Scenario;
 
 /// The role of each node of a run. A cluster in which all nodes have the same role has no roles.
@@ -13,6 +14,8 @@ use crate::scenario::Scenario;
 pub struct NodeRoles {
     /// The first entry that contains a node is its role.
     roles: Vec<NamedRole>,
+    /// The hosts of services have their own names.
+    hosts: HostNames,
 }
 
 #[derive(Clone, Debug)]
@@ -36,19 +39,23 @@ impl NodeRoles {
             });
         }
 
+        let hosts = scenario.name_hosts();
+        let has_all_nodes = |role: &NamedRole| role.nodes == (0..scenario.nodes);
+
         roles.retain(|role| !role.nodes.is_empty());
-        if roles
-            .first()
-            .is_some_and(|role| role.nodes == (0..scenario.nodes))
-        {
+        if roles.first().is_some_and(has_all_nodes) && hosts.find(NodeId(0)).is_none() {
             roles.clear();
         }
 
-        NodeRoles { roles }
+        NodeRoles { roles, hosts }
     }
 
     /// Returns a name such as `dbserver 1`.
     pub(crate) fn name_by_role(&self, node: NodeId) -> Option<String> {
+        if let Some(name) = self.hosts.find(node) {
+            return Some(name.to_owned());
+        }
+
         let role = self
             .roles
             .iter()
@@ -67,8 +74,10 @@ impl NodeRoles {
     /// Returns the length of the longest name by role, or 0 without roles.
     pub(crate) fn measure_longest_name(&self) -> usize {
         let measure = |role: &NamedRole| {
-            let last = role.nodes.len() - 1;
-            format!("{} {last}", role.name).chars().count()
+            let last = NodeId(role.nodes.end - 1);
+            let name = self.hosts.find(last).map(str::to_owned);
+            let name = name.unwrap_or_else(|| format!("{} {}", role.name, role.nodes.len() - 1));
+            name.chars().count()
         };
         self.roles.iter().map(measure).max().unwrap_or(0)
     }

@@ -124,19 +124,36 @@ impl ProgramReport {
     pub(crate) fn list_log_files(&self) -> Vec<(String, String)> {
         let mut files = Vec::new();
 
-        for (letter, logs) in [('n', &self.logs), ('c', &self.client_logs)] {
-            for (index, log) in logs.iter().enumerate() {
-                files.extend(
-                    log.format_file()
-                        .map(|text| (format!("{letter}{index}.log"), text)),
-                );
-            }
+        let of_nodes = (0..)
+            .map(|node| self.name_log(NodeId(node)))
+            .zip(&self.logs);
+        let of_clients = (0..).map(|client| format!("c{client}.log"));
+
+        for (name, log) in of_nodes.chain(of_clients.zip(&self.client_logs)) {
+            files.extend(log.format_file().map(|text| (name, text)));
         }
 
-        for (node, text) in self.servers.iter().flat_map(|servers| &servers.log_files) {
-            files.push((format!("{node}.files.log"), text.clone()));
+        if let Some(servers) = &self.servers {
+            for (node, text) in &servers.log_files {
+                let name = servers.hosts.name_files(*node);
+                files.push((format!("{name}.files.log"), text.clone()));
+            }
         }
         files
+    }
+
+    pub(crate) fn name_log(&self, node: NodeId) -> String {
+        match &self.servers {
+            Some(servers) => format!("{}.log", servers.hosts.name_files(node)),
+            None => format!("{node}.log"),
+        }
+    }
+
+    /// Names the log of the first host whose process has failed, or else that clients ask.
+    fn name_first_log(&self, scenario: &Scenario) -> String {
+        let failed = self.servers.as_ref().and_then(|all| all.first_restart);
+        let asked = || scenario.list_asked_nodes().first().copied();
+        self.name_log(failed.or_else(asked).unwrap_or_default())
     }
 
     pub(crate) fn discard_logs(&mut self) {
@@ -366,11 +383,18 @@ impl ProgramReport {
             warnings.push((CaveatKind::ClientWarning, text));
         }
 
-        if servers.process_restarts > 0 {
-            let count = pluralize(servers.process_restarts, "time", "times");
+        if let Some(name) = servers.unawaited_script {
             let text = format!(
-                "a process has failed and was started again {count}: see the logs of the hosts"
+                "the process of `{name}` has ended, but `depends_on` waits only for its start: \
+                 put the command of a job into `form`"
             );
+            warnings.push((CaveatKind::UnawaitedScript, text));
+        }
+
+        if let Some(node) = servers.first_restart {
+            let count = pluralize(servers.process_restarts, "time", "times");
+            let log = self.name_log(node);
+            let text = format!("a process has failed and was started again {count}: see {log}");
             warnings.push((CaveatKind::RestartedProcess, text));
         }
         warnings
@@ -461,7 +485,8 @@ impl ProgramReport {
 
         if let Some((node, step)) = servers.open_steps.first_key_value() {
             return Some(format!(
-                "the command {step} has not succeeded within `ready_timeout`: see {node}.log"
+                "the command {step} has not succeeded within `ready_timeout`: see {}",
+                self.name_log(*node)
             ));
         }
         if let Some(key) = servers.open_command {
@@ -474,10 +499,12 @@ impl ProgramReport {
             return None;
         }
         if ready.is_empty() {
-            let text = "no client has answered `init`, so the cluster was never ready: see n0.log and \
-                        c0.log; a server must listen on `0.0.0.0` or `{{ address }}`, and a client \
-                        must flush its output";
-            return Some(text.to_owned());
+            return Some(format!(
+                "no client has answered `init`, so the cluster was never ready: see {} and c0.log; \
+                 a server must listen on `0.0.0.0` or `{{{{ address }}}}`, and a client must flush \
+                 its output",
+                self.name_first_log(scenario)
+            ));
         }
         if let Some(first) = (0..clients).find(|client| !ready.contains(&ClientId(*client))) {
             let count = clients as usize - ready.len();
@@ -505,9 +532,10 @@ impl ProgramReport {
             return None;
         }
 
-        let detail =
-            "no read has succeeded within `ready_timeout` after the last restart: see n0.log"
-                .to_owned();
+        let detail = format!(
+            "no read has succeeded within `ready_timeout` after the last restart: see {}",
+            self.name_first_log(scenario)
+        );
         Some(CheckReport::invalid(FirstViolation::new(
             NO_RECOVERY,
             detail,
@@ -516,7 +544,8 @@ impl ProgramReport {
 
     /// Without the end of a process, the server may only be slow, or wait for its peers.
     fn report_dead_server(&self) -> Option<CheckReport> {
-        let dead = &self.servers.as_ref()?.dead_servers;
+        let servers = self.servers.as_ref()?;
+        let dead = &servers.dead_servers;
         let &DeadServer {
             node,
             port,
@@ -526,8 +555,10 @@ impl ProgramReport {
 
         let format = |time: SimTime| time.since(SimTime::ZERO);
         let refusals = format!(
-            "{node} has refused clients on the port {port} from {} to the end: see {node}.log",
-            format(first_refusal)
+            "{} has refused clients on the port {port} from {} to the end: see {}",
+            servers.hosts.label(node),
+            format(first_refusal),
+            self.name_log(node)
         );
 
         Some(match unasked_end {
@@ -583,9 +614,12 @@ impl ProgramReport {
 
     /// Without a final read of each node, one of them may lack data unnoticed.
     fn explain_missing_final_read(&self, scenario: &Scenario) -> Option<String> {
-        let mut asked = (0..scenario.nodes.min(scenario.clients.clients)).map(NodeId);
+        let asked = scenario.list_asked_nodes().into_iter();
+        let mut asked = asked.take(scenario.clients.clients as usize);
         let unread = asked.find(|node| !self.clients.finally_read.contains(node))?;
-        Some(format!("no final read of {unread} succeeded"))
+
+        let name = scenario.name_hosts().label(unread);
+        Some(format!("no final read of {name} succeeded"))
     }
 
     fn check_history(

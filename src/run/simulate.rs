@@ -393,7 +393,8 @@ impl<P: Process> ClusterSetup<P> {
         let mut world = World::in_environment(environment, self.admin, self.config, clients);
         world.node_configs = self.node_configs.into();
         world.added_settings = self.added_settings.map(Into::into);
-        world.set_max_down(scenario.max_down);
+        world.set_max_down(scenario.max_down, scenario.list_limits_of_services());
+        world.describe_commands(scenario.list_reaches_of_commands());
 
         let private = scenario.private();
         world.set_key_owners(scenario.find_key_owners());

@@ -28,6 +28,7 @@ use crate::base::{Digest, ForkedSeed, NodeId, Probability, Seed, SimDuration};
 use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::list_schedulable_fault_kinds;
+use crate::guest::{ServerConfig, ServiceConfig};
 use crate::monitor::{DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS};
 use crate::network::topology::Topology;
 
@@ -389,6 +390,12 @@ impl<'p> Decoder<'p> {
             return Some("the top of the file, above the first `[section]`".to_owned());
         }
 
+        if self.has_servers() && has_key(ServiceConfig::KEYS) && !has_key(ServerConfig::KEYS) {
+            let is_of_swarm = has_key(sections::SWARM.keys);
+            let other = if is_of_swarm { " or `[swarm]`" } else { "" };
+            return Some(format!("`[servers.services.NAME]`{other}"));
+        }
+
         // People rarely write pins, which share the names of their keys with faults.
         let mut sections = list_sections(self.protocols);
         sections.retain(|entry| !is_pin_section(entry.section.name));
@@ -450,6 +457,9 @@ impl<'p> Decoder<'p> {
         match key.describe_narrower_range() {
             Some(range) if value.get_ref().as_str().is_some_and(is_word) => {
                 self.report_unexpected_value(value, range)
+            }
+            _ if self.has_servers() && key.is_table_of_services() => {
+                self.decode_services(value).map(SettingValue::Table)
             }
             _ if self.has_servers() && key.is_table_of_texts() => {
                 self.decode_named_texts(value).map(SettingValue::Table)
@@ -769,6 +779,14 @@ impl<'p> Decoder<'p> {
 
     fn decode_node_id(&mut self, value: &Value<'_>) -> Option<NodeId> {
         let expected = self.describe_valid_node_ids();
+
+        let word = value.get_ref().as_str();
+        if let Some(help) = word.and_then(|word| self.suggest_nodes_of_service(word)) {
+            self.report_value_error("wrong type for", value, &expected)
+                .help = Some(help);
+            return None;
+        }
+
         let integer = value
             .get_ref()
             .as_integer()
@@ -872,10 +890,10 @@ impl<'p> Decoder<'p> {
             .filter(|id| *id < self.nodes);
         self.report_unknown_choice::<Target>(value.span(), word, &Target::WORDS);
 
-        if let (Some(id), Some(problem)) = (id, self.problems.last_mut()) {
-            problem.help = Some(format!(
-                "for the node {word}, write the number {id} without quotes"
-            ));
+        let advise = |id| format!("for the node {word}, write the number {id} without quotes");
+        let help = self.suggest_nodes_of_service(word).or(id.map(advise));
+        if let (Some(help), Some(problem)) = (help, self.problems.last_mut()) {
+            problem.help = Some(help);
         }
 
         None

@@ -22,6 +22,7 @@ use crate::base::keys::{KeyProblem, Section, SettingValue, Settings};
 use crate::base::{ForkedSeed, SimDuration};
 use crate::clocks::{ClockConfig, SECTION as CLOCK};
 use crate::faults::{Fault, KINDS, ScheduledFault};
+use crate::guest::Services;
 use crate::network::topology::SECTION as TOPOLOGY;
 use crate::network::{LINK_SECTION, NetworkConfig, SECTION as NETWORK};
 use crate::storage::{DiskConfig, SECTION as DISK};
@@ -238,7 +239,9 @@ impl<'p> Decoder<'p> {
             };
 
             let what = if is_section { "section" } else { "key" };
-            let help = if is_section {
+            let help = if name == Services::KEY && self.has_servers() {
+                Some("did you mean `[servers.services.NAME]`?".to_owned())
+            } else if is_section {
                 suggest_nested_section(name, &all).or_else(|| suggest_valid_names(name, &sections))
             } else {
                 self.suggest_key(name, &keys)
@@ -381,6 +384,7 @@ impl<'p> Decoder<'p> {
         if !own.is_valid {
             return None;
         }
+        self.locate_keys_of_services(&mut own);
 
         let mut problems = Vec::new();
         for problem in (protocol.validate)(&own.settings, context) {

@@ -46,6 +46,7 @@ impl Decoder<'_> {
                 self.report_conflict(&problem, &[&decoded]);
             }
 
+            self.reject_fault_beyond_reach(&fault.action, own, &decoded);
             self.reject_fault_after_run_end(&fault, &decoded);
             if index == 0 {
                 self.reject_wait_for_previous_fault(&decoded);

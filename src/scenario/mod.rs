@@ -59,6 +59,7 @@ mod section_effects;
 #[doc(hidden)]
 pub mod sections;
 mod servers;
+mod services;
 mod short_runs;
 mod sources;
 mod syntax;

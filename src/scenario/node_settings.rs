@@ -3,6 +3,7 @@
 
 use super::decode::{DecodedTable, Decoder, Value};
 use super::sections::YEAR;
+use super::services::replace_key_of_services;
 use super::short_runs::exceeds_duration;
 use super::{Scenario, ValidationContext};
 use crate::base::keys::{Key, KeyKind, ScenarioItem, Section, Settings, keys};
@@ -43,7 +44,9 @@ impl NodeSettings {
     pub fn merge_with(&self, common: &Settings) -> Settings {
         let mut settings = common.clone();
         for (key, value) in self.changes.iter() {
-            settings.insert_setting(key, value.clone());
+            if !replace_key_of_services(&mut settings, key, value) {
+                settings.insert_setting(key, value.clone());
+            }
         }
         settings
     }

@@ -6,7 +6,7 @@ use super::decode::{DecodedTable, Decoder, Value};
 use super::diagnostics::quote_input;
 use super::{NodeKind, ProtocolSpec, Scenario};
 use crate::base::keys::{
-    KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, format_exact_duration,
+    KeyKind, KeyProblem, ProgramFile, ScenarioItem, SettingValue, Settings, format_exact_duration,
 };
 use crate::base::{SimDuration, SimTime};
 use crate::check::Measure;
@@ -53,13 +53,19 @@ impl Scenario {
 
     /// Also lists the files of servers and of their clients.
     pub(crate) fn list_program_files(&self) -> Vec<ProgramFile> {
-        let mut files = Vec::new();
-        for settings in self.list_protocol_settings() {
+        fn collect(settings: &Settings, files: &mut Vec<ProgramFile>) {
             for (_, value) in settings.iter() {
-                if let SettingValue::Program(file) = value {
-                    files.push(file.clone());
+                match value {
+                    SettingValue::Program(file) => files.push(file.clone()),
+                    SettingValue::Table(table) => collect(table, files),
+                    _ => {}
                 }
             }
+        }
+
+        let mut files = Vec::new();
+        for settings in self.list_protocol_settings() {
+            collect(&settings, &mut files);
         }
         files
     }
@@ -93,7 +99,14 @@ impl Decoder<'_> {
 
     pub(super) fn decode_text_list(&mut self, value: &Value<'_>) -> Option<Vec<String>> {
         let DeValue::Array(array) = value.get_ref() else {
-            return self.report_wrong_type(value, "a list of texts, such as [\"--fast\"]");
+            let example = match self.key {
+                "environment" => "NAME=VALUE",
+                "depends_on" | "aliases" | "clients_ask" => "db",
+                "processes" | "prepare" | "form" => "server --port 7000",
+                _ => "--fast",
+            };
+            let expected = format!("a list of texts, such as [\"{example}\"]");
+            return self.report_wrong_type(value, &expected);
         };
 
         let mut texts = Vec::new();
@@ -141,12 +154,15 @@ impl Decoder<'_> {
         liveness: &mut DecodedTable,
     ) {
         let config = self.read_maelstrom_config(own);
-        if !config.is_some_and(|config| config.workload.has_final_reads()) {
-            return;
-        }
+        let converges = config.is_some_and(|config| config.workload.has_final_reads());
 
-        if self.is_set_by_preset(liveness, "core") {
+        // A majority of all hosts can lack a whole service.
+        let needs_all_nodes = converges || self.find_services().is_some();
+        if needs_all_nodes && self.is_set_by_preset(liveness, "core") {
             liveness.settings.remove_setting("core");
+        }
+        if !converges {
+            return;
         }
 
         let is_given =

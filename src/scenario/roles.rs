@@ -1,7 +1,7 @@
 //! Decodes the roles of a cluster, such as front ends and servers.
 //!
 //! The protocol section of a scenario sets the number of nodes for each role. The first role has
-//! the lowest node ids, and the next role has the next ids.
+//! the lowest node ids, and the next role has the next ids. The roles of real servers are their services.
 
 use super::decode::{DecodedTable, Decoder, Value, decode_default_value, integer_to_u64};
 use super::sections::MAX_NODES;
@@ -49,13 +49,17 @@ impl Decoder<'_> {
             .saturating_sub(roles().filter_map(find_count).sum())
             .max(1);
 
+        let mut sizes = self.list_sizes_of_services();
+        let has_services = !sizes.is_empty();
+        sizes.extend(roles().map(|key| (key.name, find_count(key).unwrap_or(rest))));
+
         let mut total: u64 = 0;
-        for key in roles() {
-            let nodes = total..total + find_count(key).unwrap_or(rest);
+        for (name, count) in sizes {
+            let nodes = total..total + count;
             total = nodes.end;
             if total <= u64::from(MAX_NODES) && !nodes.is_empty() {
                 self.roles
-                    .push((key.name, nodes.map(|id| NodeId(id as u32)).collect()));
+                    .push((name, nodes.map(|id| NodeId(id as u32)).collect()));
             }
         }
 
@@ -81,6 +85,11 @@ impl Decoder<'_> {
                 "conflicting value for `nodes`",
                 label,
             );
+        } else if has_services && written_nodes.is_some_and(|written| written != total) {
+            let label = format!("expected {total}, the number of the hosts of all services");
+            let title = "conflicting value for `nodes`";
+            self.add_error(top.value_span("nodes"), title, label).help =
+                Some("omit `nodes`, and set `hosts` in each service".to_owned());
         } else if written_nodes.is_some_and(|written| written != total) {
             let names = self
                 .roles
@@ -126,6 +135,7 @@ impl Decoder<'_> {
         if let Some(protocol) = self.protocol {
             let known: Vec<&str> = self.roles.iter().map(|(name, _)| *name).collect();
             let label = match known[..] {
+                [_, ..] if self.has_servers() => "no service has this name".to_owned(),
                 [] => format!("all nodes of `{}` have the same role", protocol.name),
                 _ if protocol
                     .section

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use toml::de::DeValue;
+use toml::de::{DeTable, DeValue};
 
 use super::decode::{DecodedTable, Decoder, Value};
 use super::tables::Table;
@@ -99,12 +99,17 @@ impl Decoder<'_> {
             names.any(|one| one.get_ref().as_str() == Some(name))
         };
 
+        let services = self.find_services().into_iter().flat_map(DeTable::values);
+        let tables = services.filter_map(|own| Some(own.get_ref().get(COMMANDS)?.get_ref()));
+        let tables = find(COMMANDS).into_iter().chain(tables);
+
         let mut commands = protocol.admin_commands.to_vec();
-        for name in find(COMMANDS)
-            .and_then(DeValue::as_table)
-            .into_iter()
-            .flat_map(|all| all.keys())
-        {
+        for name in tables.filter_map(DeValue::as_table).flat_map(DeTable::keys) {
+            // Several services can have a command of the same name.
+            if commands.iter().any(|known| known.name == name.get_ref()) {
+                continue;
+            }
+
             commands.push(AdminCommand {
                 name: intern(name.get_ref()),
                 doc: "",

@@ -11,6 +11,7 @@ use super::{Diagnostic, ProtocolSpec, SectionRepetition, list_sections, sections
 use crate::base::SortIndirectly;
 use crate::base::keys::{KeyKind, quote_for_toml};
 use crate::faults::{SECTION as FAULTS, list_schedulable_fault_kinds};
+use crate::guest::Services;
 use crate::workload::SECTION as CLIENTS;
 
 const MAX_WORD_LENGTH: usize = 40;
@@ -324,6 +325,10 @@ pub(super) fn merge_tables<'a>(mut base: DeTable<'a>, upper: DeTable<'a>) -> DeT
                 }
             }
 
+            if name.get_ref() == "servers" {
+                merge_services(&mut lower, upper);
+            }
+
             for (name, value) in lower {
                 upper.entry(name).or_insert(value);
             }
@@ -333,6 +338,20 @@ pub(super) fn merge_tables<'a>(mut base: DeTable<'a>, upper: DeTable<'a>) -> DeT
     }
 
     base
+}
+
+/// Each service is like a section. Both tables are `[servers]`.
+fn merge_services<'a>(lower: &mut DeTable<'a>, upper: &mut DeTable<'a>) {
+    let find = |section: &mut DeTable<'a>| match section.get_mut(Services::KEY)?.get_mut() {
+        DeValue::Table(services) => Some(std::mem::take(services)),
+        _ => None,
+    };
+
+    if let Some(DeValue::Table(own)) = upper.get_mut(Services::KEY).map(Spanned::get_mut)
+        && let Some(base) = find(lower)
+    {
+        *own = merge_tables(base, std::mem::take(own));
+    }
 }
 
 fn offset_table_spans(table: DeTable<'_>, offset: usize) -> DeTable<'_> {

@@ -461,7 +461,7 @@ fn list_sizes<'a>(decoded: &Decoded, root: &DeTable<'a>) -> Vec<DeTable<'a>> {
 
     match &scenario.role_keys[..] {
         [] => sizes.map(with_nodes).collect(),
-        _ if !swarm.version().has(Change::RoleSizes) => Vec::new(),
+        _ if !swarm.version().has(Change::RoleSizes) || scenario.servers().is_some() => Vec::new(),
         _ => [
             list_sizes_of_roles(scenario, root),
             list_drawn_layouts(scenario, root),

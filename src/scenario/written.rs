@@ -44,9 +44,7 @@ pub fn to_toml(scenario: &Scenario) -> String {
         let kept = table
             .list_merged_settings()
             .filter(|(key, _)| settings.is_set_by_scenario(key));
-        let lines: String = kept
-            .map(|(key, value)| format!("{key} = {value}\n"))
-            .collect();
+        let lines: String = kept.map(|(key, value)| value.format_lines(key)).collect();
 
         if header.is_empty() {
             text += &lines;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::base::keys::{SettingValue, Settings, quote_for_toml};
+use crate::base::keys::{SettingValue, Settings};
 use crate::base::{ForkedSeed, SimDuration, SortIndirectly};
 use crate::scenario::pins::parse_address;
 use crate::scenario::{Scenario, SectionSettings};
@@ -223,12 +223,7 @@ impl Draft {
 
             for (key, value) in entries {
                 let start = text.len();
-                let _ = match value {
-                    SettingValue::Text(value) => {
-                        writeln!(text, "{key} = {}", quote_for_toml(value))
-                    }
-                    value => writeln!(text, "{key} = {value}"),
-                };
+                text += &value.format_lines(key);
 
                 let key = Some(key);
                 on_text(Place { table, key }, &text[start..]);

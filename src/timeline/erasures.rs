@@ -35,7 +35,15 @@ impl<'a> Explanation<'a> {
 
         // A node can answer for data that only another node stores.
         let is_loss = violation.is_some_and(|violation| violation.is_eventual);
-        let (knowledge, index) = own.or_else(|| {
+
+        // The host that answers clients often keeps its data in another service.
+        let of_store = known.last().filter(|_| is_loss).and_then(|one| {
+            let (store, _) = self.damaged_start?;
+            let is_store = |lane| lane == store && !recording.are_in_same_group([lane, one.lane]);
+            Some((one, self.find_crash(one.time, has_cut, is_store)?))
+        });
+
+        let (knowledge, index) = of_store.or(own).or_else(|| {
             let one = known.last().filter(|_| is_loss)?;
             Some((one, self.find_crash(one.time, has_cut, |_| true)?))
         })?;

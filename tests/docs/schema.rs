@@ -558,7 +558,13 @@ fn compare_schema_with_reader(values_per_key: u32) {
             &reference,
             &reference.create_example_scenario(&topic).unwrap(),
         );
-        let written = format!("\n{} = ", key.name);
+
+        // The example of the services has a table for each, so one of their keys stands in.
+        let (name, kind) = match key.name {
+            "services" => ("depends_on", KeyKind::Texts),
+            name => (name, key.kind),
+        };
+        let written = format!("\n{name} = ");
         let example = format!("\n{example}");
         let start = example
             .find(&written)
@@ -567,7 +573,7 @@ fn compare_schema_with_reader(values_per_key: u32) {
         let end = start + example[start..].find('\n').unwrap_or(example.len() - start);
 
         for _ in 0..values_per_key {
-            let value = value(&mut stream, key.kind, &words);
+            let value = value(&mut stream, kind, &words);
             let text = format!("{}{value}{}", &example[..start], &example[end..]);
             let error = convert_toml_to_json(&text).and_then(|_| validator.error(&text));
             match (reader_accepts(&text), error) {

@@ -128,6 +128,32 @@ pub(crate) fn quote_for_toml(text: &str) -> String {
     TomlStringBuilder::new(text).as_basic().to_toml_value()
 }
 
+impl SettingValue {
+    /// Returns the line `key = value`. A table of tables gets a line for each inner key.
+    pub(crate) fn format_lines(&self, key: &str) -> String {
+        let mut lines = String::new();
+
+        if let SettingValue::Table(outer) = self {
+            for (name, value) in outer.iter() {
+                let SettingValue::Table(inner) = value else {
+                    return format!("{key} = {self}\n");
+                };
+
+                let name = TomlKeyBuilder::new(name).as_default().to_toml_key();
+                for (own, value) in inner.iter() {
+                    let own = TomlKeyBuilder::new(own).as_default().to_toml_key();
+                    lines += &format!("{key}.{name}.{own} = {value}\n");
+                }
+            }
+        }
+
+        match lines.is_empty() {
+            true => format!("{key} = {self}\n"),
+            false => lines,
+        }
+    }
+}
+
 impl fmt::Display for SettingValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -118,9 +118,12 @@ impl dyn FaultedWorld + '_ {
 
     /// The last fault of a run with a trial cut, which `caller` has reached.
     pub(super) fn stop_hosts(&mut self, caller: NodeId, stop: HostStop) {
-        let (target, nodes) = match stop.stops_all {
-            true => (Target::All, self.view().list_all_nodes()),
-            false => (Target::Nodes(vec![caller]), vec![caller]),
+        let is_hit = |node| node == caller || (stop.stops_all && !self.env().schedule.spares(node));
+        let nodes = self.view().filter_nodes(&is_hit);
+
+        let target = match stop.stops_all {
+            true => Target::All,
+            false => Target::Nodes(nodes.clone()),
         };
         let action = match stop.is_kill {
             true => FaultAction::Kill(target),

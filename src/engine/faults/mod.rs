@@ -23,7 +23,9 @@ use super::injections::{InjectedFault, InjectionLog};
 use crate::base::keys::{Moment, Target};
 use crate::base::{Draw, LinkId, NodeId, RandomStreamId, SimDuration, SimTime};
 use crate::clocks::ClockChange;
-use crate::faults::{FaultAction, Healing, NodeChange, PartitionShape, ScheduledFault};
+use crate::faults::{
+    CommandReach, FaultAction, GroupLimit, Healing, NodeChange, PartitionShape, ScheduledFault,
+};
 use crate::network::Shape;
 
 #[derive(Clone, Debug)]
@@ -46,8 +48,9 @@ pub(super) struct FaultSchedule {
     stay_crashed: Vec<NodeId>,
     /// The clock faults that count as skipped, because their node had no pending timer.
     clock_faults_without_timer: Vec<(u32, ClockChange)>,
-    /// Random faults leave at most this number of nodes down at the same time.
-    max_down: Option<usize>,
+    /// Those of single groups come first. The last one can have all nodes.
+    limits: Vec<GroupLimit>,
+    commands: Vec<CommandReach>,
     /// `None` while scripted faults have respected `max_down` too.
     pub(super) exceeded_max_down: Option<ExceededMaxDown>,
 }
@@ -73,7 +76,8 @@ impl FaultSchedule {
             is_over: false,
             stay_crashed: Vec::new(),
             clock_faults_without_timer: Vec::new(),
-            max_down: None,
+            limits: Vec::new(),
+            commands: Vec::new(),
             exceeded_max_down: None,
         }
     }
@@ -176,9 +180,10 @@ impl dyn FaultedWorld + '_ {
             Some(target) if action.damages_durable_data() => {
                 self.select_disks_to_damage(target, fault)
             }
-            Some(target) => self.select_fault_targets(target, fault),
+            Some(target) => self.select_reachable_targets(&action, target, fault),
             None => Vec::new(),
         };
+        targets.retain(|node| self.env().schedule.can_reach(&action, *node));
 
         // A rolling restart checks `max_down` before each crash.
         if !matches!(*action, FaultAction::RollingRestart { .. }) {
@@ -508,6 +513,21 @@ impl dyn FaultedWorld + '_ {
         self.env_mut().damaged_disks = before;
 
         targets
+    }
+
+    /// A random target is not wasted on a node that `action` cannot reach.
+    fn select_reachable_targets(
+        &mut self,
+        action: &FaultAction,
+        target: &Target,
+        fault: u32,
+    ) -> Vec<NodeId> {
+        if !matches!(target, Target::Random | Target::Some(_) | Target::Minority) {
+            return self.select_fault_targets(target, fault);
+        }
+
+        let is_open = |node| self.env().schedule.can_reach(action, node);
+        self.choose_targets_from_candidates(self.view().filter_nodes(&is_open), target, fault)
     }
 
     fn select_fault_targets(&mut self, target: &Target, fault: u32) -> Vec<NodeId> {

@@ -129,7 +129,7 @@ pub(super) fn plan_launch_on_host(
         has_input: host.name.as_node().is_none(),
         lists_calls: Inspection::find_current().lists_calls,
         is_parent: false,
-        host_name: encode_name(&host.name.to_string()),
+        host_name: encode_name(&config.services.list_names(host.name)[0]),
         address: find_ip_address(host.name).to_bits(),
         monotonic_offset: host.monotonic_offset,
     };
@@ -142,6 +142,11 @@ pub(super) fn plan_launch_on_host(
     // Idle threads of .NET would spin for a time that no clock of the simulation sees.
     (launch.command).env("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0");
     launch.command.envs(SdkOutput::list_variables());
+
+    // Without `multi` in the real `/etc/host.conf`, a name would have only its first address.
+    if !config.services.is_empty() {
+        launch.command.env("RESOLV_MULTI", "on");
+    }
 
     let variables = config.environment.iter().chain(&line.variables);
     for (name, value) in variables.filter_map(|entry| read_variable(entry)) {
@@ -257,8 +262,8 @@ fn has_foreign_files(executable: &Path, program_folder: Option<&Path>) -> bool {
         && folders.any(|folder| folder.metadata().is_ok_and(|status| status.uid() != 0))
 }
 
-fn encode_name(name: &str) -> [u64; 2] {
+fn encode_name(name: &str) -> [u64; 8] {
     let mut bytes = name.as_bytes().to_vec();
-    bytes.resize(16, 0);
-    wire::decode(&bytes).expect("two words have 16 bytes")
+    bytes.resize(64, 0);
+    wire::decode(&bytes).expect("eight words have 64 bytes")
 }

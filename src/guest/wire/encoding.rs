@@ -99,14 +99,19 @@ impl Field for bool {
     }
 }
 
-impl Field for [u64; 2] {
+impl<const N: usize> Field for [u64; N] {
     fn write(&self, bytes: &mut Vec<u8>) {
-        self[0].write(bytes);
-        self[1].write(bytes);
+        for word in self {
+            word.write(bytes);
+        }
     }
 
     fn read(bytes: &mut &[u8]) -> Option<Self> {
-        Some([u64::read(bytes)?, u64::read(bytes)?])
+        let mut words = [0; N];
+        for word in &mut words {
+            *word = u64::read(bytes)?;
+        }
+        Some(words)
     }
 }
 

@@ -136,7 +136,7 @@ declare_structs! {
         /// True if the program runs only up to its first read of stdin, to be forked there.
         is_parent: bool,
         /// Ends with zeros.
-        host_name: [u64; 2],
+        host_name: [u64; 8],
         /// The IPv4 address of the host.
         address: u32,
         /// The monotonic clock of programs minus that of the lock-step protocol, modulo 2^64.

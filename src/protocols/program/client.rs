@@ -46,7 +46,8 @@ type Context<'a> = ClientContext<'a, ProgramNode>;
 /// What all clients of a run share.
 pub(in crate::protocols) struct ClientPool {
     workload: MaelstromWorkload,
-    nodes: u32,
+    /// The nodes to which the clients are dealt. Never empty.
+    asked: Vec<NodeId>,
     clients: u32,
     timeout: SimDuration,
     pace: Pace,
@@ -129,7 +130,7 @@ impl ClientPool {
     pub(in crate::protocols) fn new(
         config: MaelstromConfig,
         clients: &WorkloadConfig,
-        nodes: u32,
+        (nodes, asked): (u32, Vec<NodeId>),
         [end_of_workload, recovery_start]: [SimTime; 2],
     ) -> Self {
         let pace = match &clients.open {
@@ -142,7 +143,7 @@ impl ClientPool {
 
         ClientPool {
             workload: config.workload,
-            nodes,
+            asked,
             clients: clients.clients,
             timeout: clients.timeout,
             pace,
@@ -180,8 +181,8 @@ impl ClientPool {
         self.awaits_recovery && now + FINAL_READ_PAUSE < end
     }
 
-    fn find_node_of(&self, client: ClientId) -> NodeId {
-        NodeId(client.0 % self.nodes)
+    pub(in crate::protocols) fn find_node_of(&self, client: ClientId) -> NodeId {
+        self.asked[client.index() % self.asked.len()]
     }
 
     fn draw_start(&mut self, now: SimTime, draws: &mut impl Draw) -> SimTime {

@@ -11,7 +11,7 @@ use super::stderr_tail::StderrTail;
 use crate::base::keys::CheckSpec;
 use crate::base::long_text::{escape_terminal_controls, shorten_message};
 use crate::base::{NodeId, SimTime};
-use crate::guest::{FileDamage, GuestFailure, NodeLog};
+use crate::guest::{FileDamage, GuestFailure, HostNames, NodeLog};
 use crate::monitor::{
     ASSERTIONS, Evidence, Monitor, ObservationMeaning, ObservationSummary, Observations,
     PROGRAM_CHECK, Violations,
@@ -127,6 +127,7 @@ impl fmt::Display for Failure {
 pub(in crate::protocols) struct ProgramRecords {
     /// One for each node.
     pub(in crate::protocols) logs: Vec<NodeLog>,
+    pub(in crate::protocols) hosts: HostNames,
     /// One for each client that is a program.
     pub(in crate::protocols) client_logs: Vec<NodeLog>,
     /// The reason why a program cannot be simulated.
@@ -220,6 +221,7 @@ impl ProgramMonitor {
     fn describe_failure(&self, node: NodeId, failure: &Failure) -> String {
         const MAX_DAMAGES: usize = 8;
 
+        let hosts = self.records.borrow().hosts.clone();
         let tail = &self.tails[node.index()];
         let (at, damages) = &self.damages[node.index()];
         let mut damages = Vec::from_iter(damages);
@@ -235,12 +237,13 @@ impl ProgramMonitor {
         }
         if damages.len() > MAX_DAMAGES {
             text += &format!(
-                "\n| and {} more: see {node}.log",
-                damages.len() - MAX_DAMAGES
+                "\n| and {} more: see {}.log",
+                damages.len() - MAX_DAMAGES,
+                hosts.name_files(node)
             );
         }
 
-        tail.quote_around(&format!("{node} {failure}"), &text)
+        tail.quote_around(&format!("{} {failure}", hosts.label(node)), &text)
     }
 
     /// The kind of a violation is the message of its assertion, so `shrink` keeps that one.
@@ -297,7 +300,8 @@ impl Monitor<Observation> for ProgramMonitor {
                     ..
                 },
             ) => {
-                let text = escape_terminal_controls(&format!("at {at}, {node} {failure}"));
+                let name = self.records.borrow().hosts.label(node);
+                let text = escape_terminal_controls(&format!("at {at}, {name} {failure}"));
                 self.records.borrow_mut().reached_limit.get_or_insert(text);
             }
             Observation::Failed(failure) => {

@@ -169,7 +169,8 @@ pub(in crate::protocols) fn create_client_pool(
     config: MaelstromConfig,
 ) -> Rc<RefCell<ClientPool>> {
     let phases = [scenario.end_of_workload(), scenario.start_of_recovery()];
-    let pool = ClientPool::new(config, &scenario.clients, scenario.nodes, phases);
+    let nodes = (scenario.nodes, scenario.list_asked_nodes());
+    let pool = ClientPool::new(config, &scenario.clients, nodes, phases);
     Rc::new(RefCell::new(pool))
 }
 

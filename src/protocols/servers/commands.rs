@@ -4,11 +4,8 @@ use std::fmt;
 
 use crate::base::keys::{AdminArguments, AdminCommand};
 use crate::base::{NodeId, SimDuration};
-use crate::guest::{BLOCK_CLIENTS, KILL_CHILD, SILENCE_CLIENTS};
+use crate::guest::{BLOCK_CLIENTS, KILL_CHILD, KILL_PROCESS, PAUSE_PROCESS, SILENCE_CLIENTS};
 use crate::process::Payload;
-
-const KILL_PROCESS: &str = "kill-process";
-const PAUSE_PROCESS: &str = "pause-process";
 
 pub(super) const BUILT_IN: &[AdminCommand] = &[
     AdminCommand {

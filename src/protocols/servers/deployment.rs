@@ -11,8 +11,8 @@ use super::cuts::{Cuts, PendingStop};
 use super::tasks::Tasks;
 use crate::base::{Address, Digest, NodeId, Probability, SimDuration, SimTime};
 use crate::guest::{
-    DiskImage, DiskStop, GuestFailure, Host, START_OF_RUN_NS, SdkProbe, Segment, ServerConfig,
-    Transcript,
+    DiskImage, DiskStop, GuestFailure, Host, HostNames, START_OF_RUN_NS, SdkProbe, Segment,
+    ServerConfig, Service, Services, Transcript,
 };
 use crate::protocols::program::client::ClientPool;
 use crate::protocols::program::monitor::ProgramRecords;
@@ -45,18 +45,33 @@ pub(super) struct Conditions {
     pub(super) value_bytes: u32,
     /// The key `swarm.max_down`, or else the number of nodes.
     pub(super) max_down: u32,
+    pub(super) services: Services,
+    pub(super) hosts: HostNames,
+    /// The hosts to which the clients are dealt.
+    pub(super) asked: Vec<NodeId>,
     /// The keys `recovery` and `ready_timeout`.
     pub(super) times_of_recovery: [SimDuration; 2],
 }
 
 impl Conditions {
+    /// Spared hosts do not count.
     pub(super) fn cuts_all_hosts(&self) -> bool {
-        self.max_down >= self.counts[0]
+        let mut services = self.services.0.iter();
+        self.max_down >= self.counts[0] && !services.any(Service::limits_down_hosts)
+    }
+
+    fn spares(&self, node: NodeId) -> bool {
+        self.services.of_node(node).is_some_and(Service::is_spared)
+    }
+
+    /// True if `node` loses its power in a cut at a point of the host `of_point`.
+    pub(super) fn is_cut(&self, node: NodeId, of_point: NodeId) -> bool {
+        node == of_point || (self.cuts_all_hosts() && !self.spares(node))
     }
 
     /// A trial cannot keep the processes of the hosts that stay up, so it keeps all their files.
     pub(super) fn select_stop(&self, node: NodeId, of_point: NodeId, stop: DiskStop) -> DiskStop {
-        match node == of_point || self.cuts_all_hosts() {
+        match self.is_cut(node, of_point) {
             true => stop,
             false => DiskStop::KEEPS_ALL,
         }
@@ -71,8 +86,10 @@ pub(super) struct Deployment {
     pub(super) phase: Cell<Phase>,
     /// True if the user sees the current phase as the run.
     pub(super) is_shown: Cell<bool>,
-    /// The number of nodes that have not finished their steps of this phase.
-    pub(super) busy_nodes: Cell<u32>,
+    /// The nodes that have not finished their steps of this phase.
+    pub(super) busy_nodes: RefCell<BTreeSet<NodeId>>,
+    /// The nodes that run, but whose killed process has not started again.
+    pub(super) incomplete_nodes: RefCell<BTreeSet<NodeId>>,
     /// The time of the hosts at which the run has begun.
     pub(super) start_of_run: Cell<SimDuration>,
     /// The segments of the startup that have not arrived, with their senders.
@@ -157,13 +174,18 @@ impl Deployment {
         pool: Rc<RefCell<ClientPool>>,
     ) -> Self {
         let counts = conditions.counts;
+        let busy_nodes = (0..counts[0]).map(NodeId).filter(|_| phase != Phase::Run);
+
+        let mut records = ProgramRecords::new(counts[0], counts[1]);
+        records.hosts = conditions.hosts.clone();
 
         Deployment {
             conditions,
             images,
             phase: Cell::new(phase),
             is_shown: Cell::new(phase == Phase::Run),
-            busy_nodes: Cell::new(if phase == Phase::Run { 0 } else { counts[0] }),
+            busy_nodes: RefCell::new(busy_nodes.collect()),
+            incomplete_nodes: RefCell::default(),
             start_of_run: Cell::default(),
             in_transit: RefCell::default(),
             machines: (0..counts[0]).map(|_| RefCell::default()).collect(),
@@ -176,7 +198,7 @@ impl Deployment {
             cuts: RefCell::default(),
             transcript: Rc::default(),
             is_untouched: Cell::new(false),
-            records: Rc::new(RefCell::new(ProgramRecords::new(counts[0], counts[1]))),
+            records: Rc::new(RefCell::new(records)),
             account: RefCell::new(ServerAccount::default()),
             segments: Cell::default(),
         }
@@ -201,7 +223,24 @@ impl Deployment {
             Phase::Run => false,
         };
 
-        self.records.borrow_mut().is_phase_complete = is_complete && self.busy_nodes.get() == 0;
+        self.records.borrow_mut().is_phase_complete = is_complete && !self.has_busy_nodes();
+    }
+
+    pub(super) fn has_busy_nodes(&self) -> bool {
+        !self.busy_nodes.borrow().is_empty()
+    }
+
+    /// True if a service that `node` depends on has not finished its startup.
+    pub(super) fn must_wait(&self, node: NodeId) -> bool {
+        let services = &self.conditions.services;
+        let own = services
+            .of_node(node)
+            .filter(|_| self.phase.get() == Phase::Startup);
+
+        let names = own.into_iter().flat_map(|own| &own.config.depends_on);
+        let awaited = names.filter_map(|name| services.find(name));
+        (awaited.flat_map(Service::list_nodes))
+            .any(|other| self.busy_nodes.borrow().contains(&other))
     }
 
     /// The startup has ended at the time `end`.
@@ -338,6 +377,7 @@ impl Deployment {
 
     pub(super) fn take_account(&self) -> ServerAccount {
         let mut account = self.account.take();
+        account.hosts = self.conditions.hosts.clone();
         account.unreached_cut = self.cuts.borrow().find_next();
 
         if self.machines.iter().any(|one| one.borrow().is_damaged()) {

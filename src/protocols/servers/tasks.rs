@@ -70,18 +70,17 @@ impl ServerNode {
 
         let deployment = &self.deployment;
         let mut account = deployment.account.borrow_mut();
-        let Some(ProcessPlan { name, command, .. }) = self.tasks.steps.front().cloned() else {
+        let Some(step) = self.tasks.steps.front().cloned() else {
             account.open_steps.remove(&self.id);
             drop(account);
 
-            deployment.busy_nodes.update(|nodes| nodes - 1);
+            deployment.busy_nodes.borrow_mut().remove(&self.id);
             return deployment.review_phase();
         };
 
-        let key = match deployment.phase.get() {
-            Phase::Preparation => "prepare",
-            Phase::Startup | Phase::Run => "form",
-        };
+        let ProcessPlan {
+            key, name, command, ..
+        } = step;
         (account.open_steps).insert(self.id, format!("`{name}` of `{key}`"));
         drop(account);
 
@@ -225,8 +224,12 @@ impl ServerNode {
 
         let nodes = self.deployment.conditions.counts[0];
         let peer = peer.unwrap_or_else(|| {
-            let distance = 1 + ctx.random().below(u64::from(nodes.max(2) - 1)) as u32;
-            NodeId((self.id.0 + distance) % nodes)
+            let own = self.config.find_group(self.id, nodes);
+            let group = if own.len() > 1 { own } else { 0..nodes };
+
+            let count = group.end - group.start;
+            let distance = 1 + ctx.random().below(u64::from(count.max(2) - 1)) as u32;
+            NodeId(group.start + (self.id.0 - group.start + distance) % count)
         });
 
         let templates = Templates::new(&self.config, self.id, nodes);
@@ -256,6 +259,10 @@ impl ServerNode {
         );
 
         host.kill(index);
+        self.deployment
+            .incomplete_nodes
+            .borrow_mut()
+            .insert(self.id);
         self.starts.insert(index, host.read_steady_clock() + lasts);
         self.is_recovering = true;
         Ok(())

@@ -1,6 +1,7 @@
 //! Fills the name and the address of a host into its commands and files.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::PathBuf;
 
 use minijinja::syntax::SyntaxConfig;
@@ -22,8 +23,8 @@ const OPERATORS: [&str; 8] = ["|", "||", "&", "&&", ";", ">", ">>", "2>&1"];
 pub(super) struct HostPlan {
     pub(super) processes: Vec<ProcessPlan>,
     pub(super) prepare: Vec<ProcessPlan>,
-    /// Empty except on the first host.
-    pub(super) form: Vec<ProcessPlan>,
+    /// The commands of `form` on the first host of a service, and then that of `health`.
+    pub(super) startup: Vec<ProcessPlan>,
     /// Each path with its content.
     pub(super) files: Vec<(&'static str, String)>,
     /// The commands `run` and `check`.
@@ -32,6 +33,7 @@ pub(super) struct HostPlan {
 
 #[derive(Clone, Debug)]
 pub(super) struct ProcessPlan {
+    pub(super) key: &'static str,
     /// Unique within its key.
     pub(super) name: String,
     /// The position in its key, counted from 1.
@@ -43,12 +45,19 @@ pub(super) struct ProcessPlan {
 pub(super) struct Templates<'a> {
     config: &'a ServerConfig,
     values: Value,
+    /// The templates of the variables of its service.
+    environment: &'a [String],
 }
 
 impl HostPlan {
+    /// `config` has the keys of the service of `node`.
     pub(super) fn new(config: &ServerConfig, node: NodeId, nodes: u32) -> Result<Self, KeyProblem> {
         let templates = Templates::new(config, node, nodes);
-        let form = if node.0 == 0 { &config.form[..] } else { &[] };
+        let is_first = config.find_group(node, nodes).start == node.0;
+        let form = if is_first { &config.form[..] } else { &[] };
+
+        let service = config.services.of_node(node);
+        let health = service.map_or(&[][..], |service| service.config.health.as_slice());
 
         let run = templates.render_script("run", config.run.as_deref())?;
         let check = templates.render_script("check", config.check.as_deref())?;
@@ -58,20 +67,33 @@ impl HostPlan {
             files: templates.render_files()?,
             processes: templates.render_commands("processes", &config.processes)?,
             prepare: templates.render_commands("prepare", &config.prepare)?,
-            form: templates.render_commands("form", form)?,
+            startup: [
+                templates.render_commands("form", form)?,
+                templates.render_commands("health", health)?,
+            ]
+            .concat(),
         })
     }
 }
 
 impl<'a> Templates<'a> {
     pub(super) fn new(config: &'a ServerConfig, node: NodeId, nodes: u32) -> Self {
-        let hosts = (0..nodes).map(|node| describe_host(NodeId(node)));
-        let mut values = BTreeMap::from([
-            ("name", Value::from(node.to_string())),
-            ("address", find_ip_address(node.into()).to_string().into()),
-            ("id", node.0.into()),
-            ("hosts", Vec::from_iter(hosts).into()),
-        ]);
+        let describe_all = |group: Range<u32>| {
+            Value::from(Vec::from_iter(
+                group.map(|node| describe_host(config, NodeId(node))),
+            ))
+        };
+
+        let mut values = BTreeMap::from(list_facts_of_host(config, node));
+        values.insert("hosts", describe_all(config.find_group(node, nodes)));
+
+        let service = config.services.of_node(node);
+        if let Some(own) = service {
+            let all = config.services.0.iter();
+            let all = all.map(|service| (service.name, describe_all(service.nodes.clone())));
+            values.insert("services", BTreeMap::from_iter(all).into());
+            values.insert("service", own.name.into());
+        }
 
         if let Some(bin) = config.bin.as_ref().map(name_in_program_folder) {
             let (folder, _) = bin.rsplit_once('/').unwrap_or_default();
@@ -87,6 +109,7 @@ impl<'a> Templates<'a> {
         Templates {
             config,
             values: values.into(),
+            environment: service.map_or(&[], |own| &own.config.environment),
         }
     }
 
@@ -97,7 +120,7 @@ impl<'a> Templates<'a> {
         peer: NodeId,
     ) -> Result<Option<CommandLine>, KeyProblem> {
         let template = self.config.commands.find(name).unwrap_or_default();
-        let values = context! { peer => describe_host(peer), ..self.values.clone() };
+        let values = context! { peer => describe_host(self.config, peer), ..self.values.clone() };
 
         let command = self.render_command(template, &values);
         command.map_err(|why| KeyProblem::new("commands", format!("in `{name}`: {why}")))
@@ -138,6 +161,7 @@ impl<'a> Templates<'a> {
                 name += &format!(" {position}");
             }
             plans.push(ProcessPlan {
+                key,
                 name,
                 position,
                 command,
@@ -171,16 +195,42 @@ impl<'a> Templates<'a> {
         template: &str,
         values: &Value,
     ) -> Result<Option<CommandLine>, String> {
-        split_command(&render(template, values, self.config)?, self.config)
+        let mut command = split_command(&render(template, values, self.config)?, self.config)?;
+
+        if let Some(command) = &mut command {
+            let of_service = self
+                .render_environment()
+                .map_err(|problem| problem.message)?;
+            command.variables.splice(..0, of_service);
+        }
+        Ok(command)
+    }
+
+    pub(super) fn render_environment(&self) -> Result<Vec<String>, KeyProblem> {
+        let fill = |template: &String| {
+            let explain = |why| format!("in {}: {why}", quote_input(template));
+            let entry = render(template, &self.values, self.config);
+            entry.map_err(|why| KeyProblem::new("environment", explain(why)))
+        };
+        self.environment.iter().map(fill).collect()
     }
 }
 
-fn describe_host(node: NodeId) -> Value {
-    context! {
-        name => format!("n{}", node.0),
-        address => find_ip_address(node.into()).to_string(),
-        id => node.0,
-    }
+fn describe_host(config: &ServerConfig, node: NodeId) -> Value {
+    BTreeMap::from(list_facts_of_host(config, node)).into()
+}
+
+/// The ids count from 0 in each service.
+fn list_facts_of_host(config: &ServerConfig, node: NodeId) -> [(&'static str, Value); 3] {
+    let service = config.services.of_node(node);
+    let name = service.map_or(node.to_string(), |service| service.name_host(node));
+    let id = node.0 - service.map_or(0, |service| service.nodes.start);
+
+    [
+        ("name", name.into()),
+        ("address", find_ip_address(node.into()).to_string().into()),
+        ("id", id.into()),
+    ]
 }
 
 fn check_path(path: &str, config: &ServerConfig) -> Result<(), String> {
@@ -236,6 +286,14 @@ fn render(source: &str, values: &Value, config: &ServerConfig) -> Result<String,
             _ if error.kind() == ErrorKind::OutOfFuel => {
                 format!("expected a template with at most {MAX_STEPS} steps")
             }
+            None if source.contains("services") && !config.services.is_empty() => {
+                let names = Vec::from_iter(config.services.0.iter().map(|service| service.name));
+                let names = names.join("`, `");
+                format!(
+                    "{}; `services` has a list of hosts for each of `{names}`",
+                    explain(error)
+                )
+            }
             None => explain(error),
             Some(name) if name == "bin" || name == "bin_folder" => {
                 format!("`{{{{ {name} }}}}` needs the key `bin`")
@@ -243,6 +301,9 @@ fn render(source: &str, values: &Value, config: &ServerConfig) -> Result<String,
             Some(name) if name == "peer" => "only the `commands` have `peer`".to_owned(),
             Some(name) => {
                 let mut known = VARIABLES[..VARIABLES.len() - 1].to_vec();
+                if !config.services.is_empty() {
+                    known.extend(["service", "services"]);
+                }
                 known.extend(config.variables.0.iter().map(|(own, _)| *own));
                 let (name, known) = (quote_input(&name), known.join("`, `"));
                 format!("{name} is no variable; expected one of `{known}`")

@@ -31,7 +31,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             ["timeline.html"];
             /// the random faults and settings of the seed; only for scenarios with `[swarm]`
             ["scenario.toml"];
-            /// the stderr of each [program](programs/maelstrom.md#figures), with simulated times
+            /// the stderr of each [program](programs/maelstrom.md#figures), with simulated times; the hosts of [services](servers/services.md#names) add their names
             ["n0.log", "n1.log"] as "{}, {}, …";
             /// the ends of the log files that [real servers](../guides/servers.md#get-a-valid-run) wrote
             ["n0.files.log", "n1.files.log"] as "{}, {}, …";

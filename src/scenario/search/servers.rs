@@ -9,7 +9,7 @@ use super::versions::Change;
 use crate::base::keys::{SettingValue, Settings};
 use crate::base::{Draw, Latency, SimDuration, SimTime, choose_item};
 use crate::guest::moments::{LEADS, SYNCS};
-use crate::guest::{KILL_CHILD, ServerConfig, Tolerance};
+use crate::guest::{KILL_CHILD, ServerConfig, Service, Tolerance};
 use crate::scenario::Scenario;
 use crate::scenario::servers::VARIABLES;
 use crate::scenario::tables::Table;
@@ -26,7 +26,7 @@ pub(super) fn keep_to_contract(swarm: &mut Swarm, own: &Settings) {
     let config = ServerConfig::from_settings(own);
 
     if !swarm.version().has(Change::Servers) {
-        let names = config.commands.0.iter().map(|(name, _)| (*name).to_owned());
+        let names = config.list_commands().into_iter().map(str::to_owned);
         swarm.random_commands = Some(names.collect());
 
         if !own.is_set_by_scenario("moments") {
@@ -105,9 +105,12 @@ impl<'a> Servers<'a> {
     }
 
     pub(super) fn may_all_be_down(&self) -> bool {
-        self.scenario
-            .max_down
-            .is_none_or(|max| max >= self.scenario.nodes)
+        let Scenario {
+            max_down, nodes, ..
+        } = *self.scenario;
+        let mut services = self.config.services.0.iter();
+
+        max_down.is_none_or(|max| max >= nodes) && !services.any(Service::limits_down_hosts)
     }
 
     pub(super) fn usual_sync(&self) -> Latency {
@@ -116,7 +119,7 @@ impl<'a> Servers<'a> {
 
     /// Lists the names in `servers.commands` that remove no host.
     pub(super) fn list_commands(&self) -> Vec<&'static str> {
-        let mut names = Vec::from_iter(self.config.commands.0.iter().map(|(name, _)| *name));
+        let mut names = self.config.list_commands();
         names.retain(|name| self.config.removals.iter().all(|removal| removal != name));
         names
     }

@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::ClientFeature;
 use crate::base::{ClientId, NodeId, SimDuration, SimTime, TrialCut};
+use crate::guest::HostNames;
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct ClientAccount {
@@ -149,6 +150,10 @@ pub(crate) struct ServerAccount {
     pub(crate) writes_lost: u64,
     pub(crate) writes_torn: u64,
     pub(crate) process_restarts: u64,
+    /// The host of the first of these restarts.
+    pub(crate) first_restart: Option<NodeId>,
+    /// A service that others depend on, and whose only process has ended by itself.
+    pub(crate) unawaited_script: Option<&'static str>,
     /// The warning about the first process that has failed after SIGTERM.
     pub(crate) failed_shutdown: Option<String>,
     /// The first line of text that a client has printed on stdout before `init_ok`.
@@ -157,12 +162,13 @@ pub(crate) struct ServerAccount {
     pub(crate) stray_line: Option<String>,
     /// The features that the scenario uses, but that a client has not named in `init_ok`.
     pub(crate) unsupported_features: BTreeSet<ClientFeature>,
+    pub(crate) hosts: HostNames,
     /// The ends of the log files on each host that has any.
     pub(crate) log_files: Vec<(NodeId, String)>,
     pub(crate) dead_servers: Vec<DeadServer>,
     /// The time that the cluster has taken to start before the run.
     pub(crate) ready_after: Option<SimDuration>,
-    /// Names the command of `prepare` or `form` that a host has not finished.
+    /// Names the command of `prepare`, `form` or `health` that a host has not finished.
     pub(crate) open_steps: BTreeMap<NodeId, String>,
     /// The key of the command of a crash test that has not ended.
     pub(crate) open_command: Option<&'static str>,

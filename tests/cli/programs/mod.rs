@@ -26,6 +26,7 @@ mod server_restarts;
 mod server_search;
 mod server_workloads;
 mod servers;
+mod services;
 mod shortcuts;
 mod verdicts;
 mod workloads;

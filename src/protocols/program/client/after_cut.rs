@@ -131,7 +131,7 @@ impl ClientPool {
     }
 
     fn count_readers(&self) -> u32 {
-        self.clients.min(self.nodes)
+        self.clients.min(self.asked.len() as u32)
     }
 
     /// Returns `None` if it is too late for a write, or the workload has none.

@@ -1,11 +1,12 @@
 //! Counts the points of a run, and stops the hosts at the one that the seed names.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::rc::Rc;
 
 use super::recording::{Past, Recording};
 use crate::base::{Digest, NodeId, Seed, SimDuration, SimTime, TrialCut};
-use crate::guest::{DiskCopy, DiskStop, Host};
+use crate::guest::{DiskCopy, DiskStop, Host, Service};
 use crate::history::Event;
 use crate::process::{Context, HostStop};
 use crate::protocols::program::client::WorkloadProgress;
@@ -173,13 +174,23 @@ impl Deployment {
         }
     }
 
-    /// True if the contract of the scenario allows a power cut at a point of a running host.
-    fn may_cut_power(&self) -> bool {
-        let down = self
-            .machines
-            .iter()
-            .filter(|one| one.borrow().up_since.is_none());
-        self.conditions.cuts_all_hosts() || down.count() < self.conditions.max_down as usize
+    /// True if the contract of the scenario allows a power cut at a point of the running `node`.
+    fn may_cut_power(&self, node: NodeId) -> bool {
+        let has_room = |nodes: Range<u32>, max_down: u32| {
+            let is_down = |one: &u32| {
+                self.machines[*one as usize].borrow().up_since.is_none()
+                    || (*one != node.0 && self.incomplete_nodes.borrow().contains(&NodeId(*one)))
+            };
+            nodes.filter(is_down).count() < max_down as usize
+        };
+        let has_room_in = |service: &Service| {
+            let max_down = service.config.max_down.unwrap_or(u32::MAX);
+            !service.is_spared() && has_room(service.nodes.clone(), max_down)
+        };
+
+        let conditions = &self.conditions;
+        has_room(0..conditions.counts[0], conditions.max_down)
+            && conditions.services.of_node(node).is_none_or(has_room_in)
     }
 }
 
@@ -218,14 +229,15 @@ impl ServerNode {
         };
 
         let depth = cuts.done;
-        let is_open = !deployment.pool.borrow().is_reading() && deployment.may_cut_power();
+        let is_open = !deployment.pool.borrow().is_reading() && deployment.may_cut_power(self.id);
         if let Some(recording) = &mut cuts.recording
             && (is_open || survivors.is_some())
         {
             let own = machine.borrow();
             let host = own.host.as_ref().expect("the host runs");
             let position = (number, depth, deployment.transcript.borrow().kills.len());
-            let place = (host, self.id, deployment.conditions.counts[0]);
+            let group = (self.config).find_group(self.id, deployment.conditions.counts[0]);
+            let place = (host, self.id, group);
             let wants_copy = recording.add_point(position, place, is_at_sync, survivors.is_some());
             drop(own);
 
@@ -270,7 +282,7 @@ impl ServerNode {
         for (node, machine) in (0..).map(NodeId).zip(&deployment.machines) {
             let machine = &mut *machine.borrow_mut();
             if let Some(host) = &machine.host
-                && (node == self.id || deployment.conditions.cuts_all_hosts())
+                && deployment.conditions.is_cut(node, self.id)
             {
                 let disk = Rc::new(host.copy_disk(now));
                 machine.pending_stop = Some(PendingStop { disk, stop });

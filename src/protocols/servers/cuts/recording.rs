@@ -1,6 +1,7 @@
 //! Sorts the points of a run into kinds, keeps copies of the cluster at some, and cuts the history.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::rc::Rc;
 
 use super::points::ClusterCopy;
@@ -187,11 +188,11 @@ impl Recording {
         last.filter(|last| *last >= operation.invoked)
     }
 
-    /// Returns true if the caller must call `keep_copy`. `node` is one of so many `nodes`.
+    /// Returns true if the caller must call `keep_copy`. `nodes` are the hosts of the service of `node`.
     pub(super) fn add_point(
         &mut self,
         (number, depth, kills): (u32, usize, usize),
-        (host, node, nodes): (&Host, NodeId, u32),
+        (host, node, nodes): (&Host, NodeId, Range<u32>),
         is_at_sync: bool,
         is_cut: bool,
     ) -> bool {
@@ -258,8 +259,8 @@ impl Recording {
         self.bytes -= std::mem::take(&mut point.bytes);
     }
 
-    fn find_host_behind(&self, own: NodeId, nodes: u32) -> Option<NodeId> {
-        let others = (0..nodes).map(NodeId).filter(|node| *node != own);
+    fn find_host_behind(&self, own: NodeId, nodes: Range<u32>) -> Option<NodeId> {
+        let others = nodes.map(NodeId).filter(|node| *node != own);
         let count_seen = |node: &NodeId| self.promises_at_syncs.get(node).copied().unwrap_or(0);
 
         let last = others.min_by_key(count_seen)?;

@@ -4,17 +4,21 @@ mod failed_assertions;
 mod life_cycle;
 mod prepared_disks;
 mod recoveries;
+mod service_rules;
 
 use std::collections::BTreeSet;
 
 use self::life_cycle::run_cluster;
+use self::service_rules::{check_services, move_to_service};
 use super::commands;
 use super::templates::{HostPlan, Templates, VARIABLES};
 use crate::base::keys::{Key, KeyProblem, Section, SettingValue, Settings, quote_input};
 use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
-use crate::guest::{Program, Segment, ServerConfig, Tolerance, check_environment, moments};
+use crate::guest::{
+    Program, Segment, ServerConfig, Service, Tolerance, check_environment, moments,
+};
 use crate::history::{find_similar_name, suggest_valid_names};
 use crate::monitor::ASSERTIONS;
 use crate::protocols::program::monitor::PROGRAM;
@@ -57,7 +61,8 @@ const SECTION: Section = Section {
 const KEYS_OF_CLIENTS: [&str; 3] = ["client", "client_arguments", "client_interpreter"];
 /// The disk and the network of a host outlast its processes.
 const KEYS_OF_MACHINES: [&str; 3] = ["file_system", "disk_bytes", "segment_bytes"];
-const KEYS_OF_CLUSTER: [&str; 10] = [
+const KEYS_OF_CLUSTER: [&str; 11] = [
+    "clients_ask",
     "trial_cuts",
     "run",
     "check",
@@ -73,6 +78,12 @@ const KEYS_OF_CLUSTER: [&str; 10] = [
 fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProblem> {
     let config = ServerConfig::from_settings(settings);
     let mut problems = Vec::from_iter(check_environment(&config.environment).err());
+
+    // The other checks need the hosts of the services.
+    if let Err(problem) = check_services(&config) {
+        problems.push(problem);
+        return problems;
+    }
 
     if config.run.is_some() || config.check.is_some() {
         problems.extend(check_crash_test(&config, around).err());
@@ -92,7 +103,7 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
         }
         Some(nodes) => {
             let mut configs = list_choices_of_variables(&config, settings).into_iter();
-            problems.extend(configs.find_map(|one| check_templates(&one, nodes).err()));
+            problems.extend(configs.find_map(|one| check_templates(&one, settings, nodes).err()));
         }
         None => {}
     }
@@ -140,34 +151,48 @@ fn check_names(config: &ServerConfig, features: &FeatureConfig) -> Result<(), Ke
         ))
     };
 
-    let commands = Vec::from_iter(config.commands.0.iter().map(|(name, _)| *name));
+    let commands = config.list_commands();
     require_known("removals", &config.removals, &commands)?;
     require_known("tolerates", &config.tolerates, &Tolerance::NAMES)?;
 
     let features = features.client_features.as_deref().unwrap_or_default();
     require_known("client_features", features, &ClientFeature::NAMES)?;
 
-    let built_in = Vec::from_iter(commands::BUILT_IN.iter().map(|command| command.name));
-    for name in commands {
-        check_own_name("commands", name, '-', &built_in)?;
-    }
+    check_names_of_commands(config)?;
     for (name, _) in &config.variables.0 {
         check_own_name("variables", name, '_', &VARIABLES)?;
     }
     Ok(())
 }
 
+fn check_names_of_commands(config: &ServerConfig) -> Result<(), KeyProblem> {
+    let built_in = Vec::from_iter(commands::BUILT_IN.iter().map(|command| command.name));
+
+    for (name, _) in &config.commands.0 {
+        check_own_name("commands", name, '-', &built_in)?;
+    }
+    Ok(())
+}
+
 fn find_unused_variable(config: &ServerConfig) -> Option<KeyProblem> {
-    let named = config.files.0.iter().chain(&config.commands.0);
-    let templates = (config.processes.iter())
-        .chain(&config.prepare)
-        .chain(&config.form)
-        .chain(&config.run)
-        .chain(&config.check)
-        .chain(named.map(|(_, template)| template));
+    let mut templates = Vec::from_iter(config.run.iter().chain(&config.check));
+    let mut lists = vec![&config.processes[..], &config.prepare, &config.form];
+    let mut tables = vec![&config.files, &config.commands];
+
+    for Service { config: own, .. } in &config.services.0 {
+        lists.extend([
+            &own.processes,
+            &own.prepare,
+            &own.form,
+            own.health.as_slice(),
+        ]);
+        tables.extend([&own.files, &own.commands]);
+    }
+    templates.extend(lists.into_iter().flatten());
+    templates.extend(tables.iter().flat_map(|all| &all.0).map(|(_, text)| text));
 
     let is_separator = |c: char| !c.is_ascii_alphanumeric() && c != '_';
-    let words = BTreeSet::from_iter(templates.flat_map(|text| text.split(is_separator)));
+    let words = BTreeSet::from_iter(templates.iter().flat_map(|text| text.split(is_separator)));
 
     let names = config.variables.0.iter().map(|(name, _)| *name);
     let (used, unused): (Vec<_>, Vec<_>) = names.partition(|name| words.contains(name));
@@ -227,16 +252,17 @@ fn list_choices_of_variables(config: &ServerConfig, settings: &Settings) -> Vec<
     all
 }
 
-fn check_templates(config: &ServerConfig, nodes: u32) -> Result<(), KeyProblem> {
+fn check_templates(
+    config: &ServerConfig,
+    section: &Settings,
+    nodes: u32,
+) -> Result<(), KeyProblem> {
     let mut has_process = false;
 
     for node in (0..nodes).map(NodeId) {
-        has_process |= !HostPlan::new(config, node, nodes)?.processes.is_empty();
-
-        let templates = Templates::new(config, node, nodes);
-        for (name, _) in &config.commands.0 {
-            templates.render_command_of_operator(name, NodeId((node.0 + 1) % nodes))?;
-        }
+        let plan = check_host(&config.of_host(node), node, nodes);
+        let plan = plan.map_err(|problem| move_to_service(problem, node, (config, section)))?;
+        has_process |= !plan.processes.is_empty();
     }
 
     if !has_process && config.run.is_none() && config.check.is_none() {
@@ -244,6 +270,21 @@ fn check_templates(config: &ServerConfig, nodes: u32) -> Result<(), KeyProblem> 
         return Err(KeyProblem::new("processes", message));
     }
     Ok(())
+}
+
+/// `own` has the keys of the service of `node`.
+fn check_host(own: &ServerConfig, node: NodeId, nodes: u32) -> Result<HostPlan, KeyProblem> {
+    let templates = Templates::new(own, node, nodes);
+    if own.services.of_node(node).is_some() {
+        check_environment(&templates.render_environment()?)?;
+        check_names_of_commands(own)?;
+    }
+
+    let plan = HostPlan::new(own, node, nodes)?;
+    for (name, _) in &own.commands.0 {
+        templates.render_command_of_operator(name, NodeId((node.0 + 1) % nodes))?;
+    }
+    Ok(plan)
 }
 
 fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Effects<'_>) {
@@ -271,8 +312,10 @@ fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Eff
     );
 
     let has_cuts = effects.scenario().has_trial_cuts() || effects.scenario().swarm.is_some();
+    let mut services = config.services.0.iter();
+    let prepares = !config.prepare.is_empty() || services.any(|one| !one.config.prepare.is_empty());
     effects.require(
-        config.await_ready || has_cuts || !config.form.is_empty() || !config.prepare.is_empty(),
+        config.await_ready || has_cuts || config.has_steps_of_startup() || prepares,
         "nothing precedes the run: set `await_ready`",
         ["ready_timeout"],
     );

@@ -60,15 +60,17 @@ fn describe_inputs(scenario: &Scenario) -> Option<String> {
 
     for settings in scenario.list_protocol_settings() {
         let config = ServerConfig::from_settings(&settings);
-        has_steps |= !config.prepare.is_empty();
-
-        let of_programs = (&config.bin, &config.client, &config.environment);
         let of_disks = (config.file_system, config.disk_bytes, config.ready_timeout);
-        text += &format!("{of_programs:?}{of_disks:?}");
+        text += &format!("{:?}{of_disks:?}", config.client);
 
         for node in (0..scenario.nodes).map(NodeId) {
-            let plan = HostPlan::new(&config, node, scenario.nodes).unwrap_or_default();
-            text += &format!("{:?}", (plan.prepare, plan.files));
+            let own = config.of_host(node);
+            has_steps |= !own.prepare.is_empty();
+
+            let plan = HostPlan::new(&own, node, scenario.nodes).unwrap_or_default();
+            let names = config.services.list_names(node.into());
+            let inputs = (names, own.bin, own.environment, plan.prepare, plan.files);
+            text += &format!("{inputs:?}");
         }
     }
 
