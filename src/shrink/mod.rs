@@ -30,6 +30,7 @@ mod report;
 mod search;
 mod servers;
 mod stalls;
+mod stories;
 #[cfg(test)]
 mod tests;
 mod warnings;

@@ -110,12 +110,13 @@ impl Case {
         });
         let cuts = Vec::from_iter(kinds.zip(survivors));
 
-        // No fault follows a cut.
-        let first_cut = outcome.strikes.len().checked_sub(cuts.len());
-        let first_cut = first_cut.and_then(|index| outcome.strikes.get(index));
+        // No fault follows a cut, and each has a strike for each of its hosts.
+        let mut times = Vec::from_iter(outcome.strikes.iter().map(|fault| fault.at));
+        times.dedup();
+        let first_cut = times.len().checked_sub(cuts.len());
 
         Some(Case {
-            cut_at: first_cut.map(|fault| fault.at),
+            cut_at: first_cut.and_then(|index| times.get(index).copied()),
             cuts,
             cost: calculate_cost(draft, scenario, outcome),
             violation: outcome.violation()?.clone(),
@@ -600,10 +601,14 @@ impl<'a> Search<'a> {
 
     /// From now on, each variant looks for the trial cuts of `case`, if it has any.
     pub(super) fn follow_cuts(&mut self, case: &Case) {
+        self.look_for_cuts(&case.cuts);
+    }
+
+    pub(super) fn look_for_cuts(&mut self, cuts: &[(CrashKind, Survivors)]) {
         const TRIALS_PER_CUT: u64 = 6;
 
-        let count = TRIALS_PER_CUT * case.cuts.len() as u64;
-        self.trials = (count > 0).then(|| (case.cuts.clone(), count));
+        let count = TRIALS_PER_CUT * cuts.len() as u64;
+        self.trials = (count > 0).then(|| (cuts.to_vec(), count));
     }
 
     /// Without a control run, only an unchanged run proves that the edit did not cause the failure.

@@ -6,12 +6,12 @@
 //! A power cut must often hit a window of a millisecond, which each edit moves. So the last one
 //! becomes a trial cut, and each variant finds the window by its own trials.
 
-use super::draft::Draft;
 use super::edits::{
     Edit, find_start, list_large_edits, list_removals, list_workload_edits, round_down, round_up,
 };
 use super::explicit::{MessageSelector, make_faults_occur_once};
 use super::search::{Case, Search};
+use super::stories::find_short_story;
 use super::{has_fixed_schedule, improve};
 use crate::base::keys::{SettingValue, Settings};
 use crate::base::{Latency, Probability, SimDuration, SimTime};
@@ -33,14 +33,8 @@ pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Cas
 
     if best.cut_at.is_some() {
         let unused = list_unused_tables(search, &best);
-        let drafts = list_short_drafts(&best, unused);
-        if let Some(case) = drafts
-            .iter()
-            .find_map(|draft| search.reproduce(draft, &best.seed))
-        {
-            search.follow_cuts(&case);
-            best = case;
-        }
+        best = find_short_story(search, &best, unused, share(60)).unwrap_or(best);
+        search.follow_cuts(&best);
     }
 
     remove_unused_tables(search, &mut best);
@@ -102,41 +96,6 @@ fn replace_last_crash(search: &mut Search<'_>, case: &Case) -> Option<Case> {
 
     search.trials = None;
     found
-}
-
-/// Each draft ends soon after the cut of `case`. The first ones have the fewest faults.
-fn list_short_drafts(case: &Case, unused: Vec<usize>) -> Vec<Draft> {
-    const MIN_MARGIN: SimDuration = SimDuration::from_ms(100);
-
-    let at = case.cut_at.unwrap_or_default().since(SimTime::ZERO);
-    let end = round_up(
-        at + MIN_MARGIN.max(SimDuration::from_ns(at.as_ns() / 10)),
-        2,
-    );
-
-    let mut short = Edit::RemoveTables(unused).apply(&case.draft);
-    if SimTime::ZERO + end < case.scenario.end_of_workload() && case.scenario.clients.clients > 0 {
-        short = Edit::EndWorkload(end).apply(&short);
-    }
-
-    let mut calm = short.clone();
-    for fault in &case.random_faults {
-        calm = fault.remove_from(&calm);
-    }
-
-    let keep_kinds = |kinds: &[&str]| {
-        let mut draft = calm.clone();
-        draft.retain_faults(|fault| {
-            fault
-                .text("kind")
-                .is_some_and(|kind| kinds.contains(&&*kind))
-        });
-        draft
-    };
-
-    let mut drafts = vec![keep_kinds(&[]), keep_kinds(&["admin"]), short];
-    drafts.dedup_by_key(|draft| draft.to_toml());
-    drafts
 }
 
 fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {

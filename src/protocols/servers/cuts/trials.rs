@@ -241,7 +241,10 @@ impl Trials {
         for (index, kind) in kinds.into_iter().enumerate() {
             let point = &mut recording.points[index];
             self.account.passed_kinds.insert(kind.hash());
-            let preferred = self.find_focus(kind.depth).map(|(_, survivors)| *survivors);
+
+            // In another run, the same random numbers would keep other changes.
+            let wanted = self.find_focus(kind.depth).map(|(_, survivors)| *survivors);
+            let preferred = wanted.filter(|survivors| matches!(survivors, Survivors::Numbered(_)));
 
             let group = self.groups.entry(kind).or_insert_with(|| Group {
                 points: 0,
@@ -263,7 +266,8 @@ impl Trials {
                 // After a torn file, a second one would leave open which recovery has failed.
                 let follows_mixed = trial.is_some_and(|trial| trial.is_mixed);
                 let is_random_next =
-                    !self.is_crash_test && !follows_mixed && self.random.below(2) == 0;
+                    (!self.is_crash_test && !follows_mixed && self.random.below(2) == 0)
+                        || wanted != preferred;
 
                 let follow = |Trial { cuts, past, .. }: &Trial| {
                     Source::Trial(cuts[0], Rc::clone(past), recording.cut_history(index))
@@ -291,8 +295,12 @@ impl Trials {
         }
     }
 
+    /// The files of a transfer differ between runs, so the usual order finds its points best.
     fn find_focus(&self, depth: usize) -> Option<&(CrashKind, Survivors)> {
-        self.order.focus.as_ref()?.cuts.get(depth)
+        match &self.order.focus.as_ref()?.cuts[..] {
+            [(first, _), _] if first.is_ahead => None,
+            cuts => cuts.get(depth),
+        }
     }
 
     fn choose_trial(&mut self, recording: &Recording, transcript: &Transcript) -> Choice {

@@ -330,6 +330,25 @@ fn shrink_keeps_only_the_cut() {
 
 #[test]
 #[ignore = "slow tier"]
+fn shrink_of_a_cluster_keeps_only_the_cut() {
+    let servers =
+        "processes = ['{{ bin }} serve late-sync']\nverify_determinism = false\ntrial_cuts = 8";
+    let faults = "[[faults]]\nkind = 'pause'\ntarget = 'random'\nevery = '90ms'\nfor = '7ms'\n\
+                  [[faults]]\nkind = 'kill'\ntarget = 1\nat = '10ms'\nfor = '10ms'";
+    let folder = create_ready_store(3, servers, faults);
+
+    // The stores do not replicate, so one client must do.
+    let ended = folder.atropos("shrink test.toml --set clients.count=1 --effort 6 --json");
+    let report = parse_results(&ended.with(0));
+    assert_eq!(report["shrunk"]["faults"], 3, "{report:#}");
+
+    let text = folder.read(report["file"].as_str().unwrap());
+    assert!(text.contains("+cut"), "{text}");
+    assert!(!text.contains("[[faults]]"), "{text}");
+}
+
+#[test]
+#[ignore = "slow tier"]
 fn shrink_keeps_the_complaint_of_a_server() {
     let top = format!("{SHORT}\nseed = '0+cut8'");
     let folder = write_scenario("g-set", "refuses-short-and-long-logs", &top, "");
