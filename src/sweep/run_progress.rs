@@ -76,7 +76,11 @@ impl RunProgress {
         let stage = match position.stage {
             Stage::Start => "starting".to_owned(),
             Stage::Startup(events) => format!("starting, {}", pluralize(events, "event", "events")),
-            Stage::Run(now) => format!("{} of {duration} simulated", now.since(SimTime::ZERO)),
+            // A failed startup and the time after the workload can last longer.
+            Stage::Run(now) => match now.since(SimTime::ZERO) {
+                time if time > duration => format!("{time} simulated"),
+                time => format!("{time} of {duration} simulated"),
+            },
             Stage::Checks => "checking".to_owned(),
             Stage::Trials(count) => format!("{} tried", pluralize(count, "state", "states")),
         };

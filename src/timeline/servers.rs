@@ -19,6 +19,8 @@ use crate::scenario::Scenario;
 const DATA: &str = "data";
 /// A failover of Redis logs about 20, and a power cut of a store on LevelDB damages as many files.
 const MAX_LINES: usize = 24;
+/// For damage without which the failure remains. A database that was just created has much of it.
+const MAX_HARMLESS_LINES: usize = 3;
 
 /// So many lines that name a failure precede the other lines.
 const MAX_ALARMS: usize = 4;
@@ -319,8 +321,17 @@ impl Explanation<'_> {
         }
 
         let recording = self.recording;
+        let is_harmless = |damage: &RankedDamage<'_>| {
+            let trial = recording.damage_trial.as_ref().zip(damage.file.as_ref());
+            trial.is_some_and(|(trial, file)| trial.rank(file) < 0)
+        };
+        let shown = match ranked.iter().all(is_harmless) {
+            true => MAX_HARMLESS_LINES,
+            false => MAX_LINES,
+        };
+
         self.add(0, "Damage to files, as of each restart:".to_owned(), None);
-        for &RankedDamage { report, clue, .. } in ranked.iter().take(MAX_LINES) {
+        for &RankedDamage { report, clue, .. } in ranked.iter().take(shown) {
             self.quote_observation(report);
 
             let text = match clue {
@@ -337,7 +348,7 @@ impl Explanation<'_> {
             };
             self.add(2, text, None);
         }
-        self.count_omitted_lines(ranked.len());
+        self.count_omitted_lines(ranked.len(), shown);
     }
 
     /// TCP repeats a lost segment, so the sentence also says when data got through.
@@ -430,7 +441,7 @@ impl Explanation<'_> {
         for observation in observations.iter().take(MAX_LINES) {
             self.quote_observation(observation);
         }
-        self.count_omitted_lines(observations.len());
+        self.count_omitted_lines(observations.len(), MAX_LINES);
     }
 
     fn quote_observation(&mut self, observation: &Observation) {
@@ -444,8 +455,8 @@ impl Explanation<'_> {
         self.add(1, text, Some(Subject::Step(observation.origin.released_in)));
     }
 
-    fn count_omitted_lines(&mut self, all: usize) {
-        if let Some(rest @ 1..) = all.checked_sub(MAX_LINES) {
+    fn count_omitted_lines(&mut self, all: usize, shown: usize) {
+        if let Some(rest @ 1..) = all.checked_sub(shown) {
             let rest = pluralize(rest as u64, "more line is", "more lines are");
             self.add(1, format!("{rest} in the logs."), None);
         }
