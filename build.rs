@@ -1,5 +1,5 @@
 //! Makes what the program embeds, so that an installed one needs no other file: the shipped scenarios,
-//! and the library and the carrier of the native runner.
+//! and the libraries and the carrier of the native runner.
 #![expect(
     clippy::disallowed_methods,
     reason = "reads what cargo says and writes what the program includes"
@@ -16,6 +16,7 @@ const LIBRARY: &str = "src/guest/native/library";
 /// The library and the simulator both compile this folder.
 const WIRE: &str = "src/guest/wire";
 const CARRIER: &str = "src/guest/native/carrier.rs";
+const DRAWS: &str = "src/guest/native/draws.rs";
 const NATIVE_TARGET: &str = "x86_64-unknown-linux-gnu";
 /// The address space that the library takes in a program. Another size changes the runs of servers.
 const LIBRARY_BYTES: u64 = 1 << 20;
@@ -29,6 +30,7 @@ fn main() -> io::Result<()> {
     if runs_programs && env::var("TARGET").is_ok_and(|target| target == NATIVE_TARGET) {
         compile_library(&out)?;
         compile_carrier(&out)?;
+        compile_draws(&out)?;
         println!("cargo::rustc-cfg=native_runner");
     }
 
@@ -56,6 +58,18 @@ fn compile_library(out: &Path) -> io::Result<()> {
 fn compile_carrier(out: &Path) -> io::Result<()> {
     println!("cargo::rerun-if-changed={CARRIER}");
     compile(CARRIER, &["-Cstrip=symbols"], &out.join("carrier"))
+}
+
+/// Any C library must be able to load it, so it needs none.
+fn compile_draws(out: &Path) -> io::Result<()> {
+    println!("cargo::rerun-if-changed={DRAWS}");
+
+    let flags = [
+        "--crate-type=cdylib",
+        "-Cstrip=symbols",
+        "-Clink-arg=-nostdlib",
+    ];
+    compile(DRAWS, &flags, &out.join("draws.so"))
 }
 
 /// The flags do not follow the profile, so that a seed gives the same run in every build.

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::Result;
 use super::results_folder::{find_log_files, list_errors};
-use super::scenario_file::ReferencedFiles;
+use super::scenario_file::{ReferencedFiles, relocate_trees};
 use super::shrink::copy_referenced_files;
 use crate::base::NodeId;
 use crate::base::keys::ProgramFile;
@@ -54,6 +54,7 @@ impl Finding<'_> {
             let copy = copies.programs.get(&string.value).cloned();
             copy.filter(|_| ProgramFile::KEYS.contains(&string.key.as_str()))
         });
+        let text = relocate_trees(&text, self.scenario, folder);
         let text = copy_referenced_files(&text, self.scenario, self.files, &mut batch)?;
         let text = unfold_strings(&text);
         batch.write("scenario.toml", |out| out.write_all(text.as_bytes()))?;
@@ -116,6 +117,17 @@ impl Finding<'_> {
         let programs = Vec::from_iter(programs.filter_map(|(name, path)| format_hash(name, path)));
         let installed = copies.list_hashes_of_other_files(&self.used_files.started);
 
+        let trees = self.used_files.trees.iter();
+        let trees = Vec::from_iter(trees.map(|(name, id)| format!("{id}  {name}")));
+        let trees = match trees.is_empty() {
+            true => String::new(),
+            false => format!(
+                "This folder has no copy of these images and mounts. Correct their paths in \
+                 `scenario.toml` if you move it:\n\n{}\n",
+                quote_as_block(trees.iter().map(String::as_str))
+            ),
+        };
+
         let mut versions = vec![format!("atropos {}", env!("CARGO_PKG_VERSION"))];
         versions.extend(self.list_lines_with_versions());
 
@@ -142,6 +154,7 @@ impl Finding<'_> {
              These other executables and scripts have run:\n\n\
              {installed}\n\
              `{LOADED_FILES}` has the libraries and the other files that they have read.\n\n\
+             {trees}\
              ## Versions\n\n\
              These are the version of atropos, and any lines in which the servers name theirs:\n\n\
              {versions}\n\

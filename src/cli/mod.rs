@@ -13,6 +13,8 @@ mod check_memory;
 mod check_transactions;
 mod check_workloads;
 mod compare;
+#[cfg(feature = "servers")]
+mod compose;
 mod compression;
 mod crash_test;
 mod execution;
@@ -132,6 +134,8 @@ pub fn run(registry: &Registry) -> ExitCode {
         Ok(watchdog) => Interrupt::create_interrupt_for_signals().with_watchdog(watchdog),
         Err(error) => return error.write_error_message(&mut err, ExitCode::Usage),
     };
+
+    progress_bar::follow_unpacking(args.appearance.quiet, interrupt.clone());
 
     // These commands repeat their run for a timeline, which must not enter an endless call again.
     let repeats_one_run = matches!(args.command, Command::Run(_) | Command::Replay(_));

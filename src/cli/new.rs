@@ -14,13 +14,8 @@ use crate::registry::{Protocol, explain_missing_protocol};
 use crate::report::palette::escape_for_terminal;
 use crate::scenario::{ProtocolSpec, sections};
 
-const FILES_OF_CLIENT: [(&str, &str); 2] = [
-    ("client.py", include_str!("../reference/servers/client.py")),
-    (
-        "atropos_client.py",
-        include_str!("../../examples/servers/search/atropos_client.py"),
-    ),
-];
+const CLIENT: &str = include_str!("../reference/servers/client.py");
+const MODULE_OF_CLIENT: &str = include_str!("../../examples/servers/search/atropos_client.py");
 
 /// Write a new scenario file, or a package for a protocol of your own
 #[derive(Debug, Args)]
@@ -31,6 +26,17 @@ pub(super) struct NewArguments {
     /// Write every key, with its documentation and default
     #[arg(long, requires = "protocol")]
     full: bool,
+    /// For `servers`: take the services of this Compose file; a further one overrides it
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "protocol",
+        conflicts_with = "full"
+    )]
+    compose: Vec<PathBuf>,
+    /// Also take the services of this profile of the Compose file
+    #[arg(long, value_name = "NAME", requires = "compose")]
+    profile: Vec<String>,
     /// Copy a shipped scenario, such as raft/leader-partition
     #[arg(long, value_name = "SCENARIO", conflicts_with = "protocol")]
     from: Option<String>,
@@ -62,7 +68,16 @@ pub(super) fn create_scenario_or_package(
             .unwrap_or_else(|| PathBuf::from(format!("{name}.toml")))
     };
 
-    let (path, text) = if let Some(from) = &args.from {
+    let mut client = CLIENT.to_owned();
+    let mut steps = Vec::new();
+
+    let (path, text) = if !args.compose.is_empty() {
+        let path = output("servers");
+        let text;
+        (text, client, steps) = convert_compose_files(args, &path)?;
+        command = "sweep";
+        (path, text)
+    } else if let Some(from) = &args.from {
         let name = from.rsplit(['/', '\\']).next().unwrap_or(from);
         let path = output(name.strip_suffix(".toml").unwrap_or(name));
         let folder = path.parent().unwrap_or(Path::new(""));
@@ -96,15 +111,58 @@ pub(super) fn create_scenario_or_package(
     })?;
 
     if args.protocol.as_deref() == Some("servers") {
-        for (name, text) in FILES_OF_CLIENT {
+        for (name, text) in [
+            ("client.py", &client[..]),
+            ("atropos_client.py", MODULE_OF_CLIENT),
+        ] {
             create_file_of_client(&path.with_file_name(name), text, session)?;
         }
     }
 
-    Ok(writeln!(
+    let run = format!("{program} {command} {argument}");
+    if steps.is_empty() {
+        return Ok(writeln!(
+            session.out,
+            "{shown} is written; run it with\n  {run}"
+        )?);
+    }
+
+    writeln!(
         session.out,
-        "{shown} is written; run it with\n  {program} {command} {argument}"
-    )?)
+        "{shown} is written; its comments name the keys that have no meaning here. Next:"
+    )?;
+    steps.push(format!("search for failures:\n       {run} --for 5m"));
+
+    for (number, step) in (1..).zip(steps) {
+        writeln!(session.out, "  {number}. {step}")?;
+    }
+    Ok(())
+}
+
+/// Returns the scenario for the file `path`, its client, and what the user has yet to do.
+#[cfg(feature = "servers")]
+fn convert_compose_files(
+    args: &NewArguments,
+    path: &Path,
+) -> Result<(String, String, Vec<String>)> {
+    if args.protocol.as_deref() != Some("servers") {
+        return Err("`--compose` needs the protocol `servers`".to_owned().into());
+    }
+
+    let folder = path.parent().unwrap_or(Path::new(""));
+    let conversion = super::compose::convert(&args.compose, &args.profile, folder)?;
+
+    for warning in &conversion.warnings {
+        super::warnings::print_message(warning);
+    }
+    Ok((conversion.scenario, conversion.client, conversion.steps))
+}
+
+#[cfg(not(feature = "servers"))]
+fn convert_compose_files(_: &NewArguments, _: &Path) -> Result<(String, String, Vec<String>)> {
+    Err("`--compose` needs a build with the feature `servers`"
+        .to_owned()
+        .into())
 }
 
 fn create_file_of_client(path: &Path, text: &str, session: &mut CommandContext) -> Result<()> {

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::io::{self, IsTerminal, Write as _};
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
+use std::sync::{Mutex, PoisonError};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use indicatif::{
     HumanDuration, HumanFloatCount, ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle,
 };
 
-use crate::sweep::Stopwatch;
+use super::warnings::print_note;
+use crate::sweep::{Interrupt, Stopwatch};
 
 /// A log has no bar, and gets a line now and then.
 const SECONDS_PER_LINE: u64 = 10;
@@ -30,6 +32,40 @@ pub(super) fn create_progress_bar(count: Option<u64>, unit: &str, is_quiet: bool
         .with_key("rate", write_rate)
         .with_key("time_left", write_time_left);
     ProgressBar::with_draw_target(count, ProgressDrawTarget::stderr()).with_style(style)
+}
+
+/// Shows how an image is unpacked. A log gets one line for each large image.
+pub(super) fn follow_unpacking(is_quiet: bool, interrupt: Interrupt) {
+    /// Less takes no time that anybody notices.
+    const MIN_BYTES: u64 = 20 << 20;
+
+    let shown = Mutex::new(None);
+    let begin = |source: &str| {
+        let source = source.escape_debug().to_string();
+        if !io::stderr().is_terminal() {
+            print_note(&format!(
+                "unpacking `{source}`, which later commands need not repeat"
+            ));
+        }
+
+        let style =
+            ProgressStyle::with_template("unpacking {msg} {wide_bar} {bytes}/{total_bytes}");
+        let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
+        ProgressBar::new(0).with_style(style).with_message(source)
+    };
+
+    crate::guest::follow_unpacking(Box::new(move |source, [done, all]| {
+        let mut shown = shown.lock().unwrap_or_else(PoisonError::into_inner);
+
+        if all >= MIN_BYTES && !is_quiet {
+            let bar: &mut ProgressBar = shown.get_or_insert_with(|| begin(source));
+            bar.set_length(all);
+            bar.set_position(done);
+        } else if let Some(bar) = shown.take() {
+            bar.finish_and_clear();
+        }
+        !interrupt.is_interrupted()
+    }));
 }
 
 fn write_rate(state: &ProgressState, line: &mut dyn Write) {

@@ -67,6 +67,7 @@ fn create_reader(protocols: &[ProtocolSpec]) -> Reader<'_> {
     Reader::new(protocols)
         .with_builtin_names(FEATURES)
         .with_shipped_scenarios(is_shipped)
+        .with_tree_locator(&|name, from| Ok(locate_tree(name, from)))
 }
 
 /// The files that a scenario refers to, by the names that it uses for them.
@@ -248,7 +249,8 @@ pub(super) fn relocate_programs(text: &str, scenario: &Scenario, folder: &Path) 
     let files = scenario.list_program_files().into_iter();
     let paths: BTreeMap<String, String> = files.map(|file| (file.name, file.path)).collect();
 
-    replace_strings(text, &mut |string| {
+    let text = relocate_trees(text, scenario, folder);
+    replace_strings(&text, &mut |string| {
         let path = paths
             .get(&string.value)
             .filter(|_| ProgramFile::KEYS.contains(&string.key.as_str()))?;
@@ -258,6 +260,34 @@ pub(super) fn relocate_programs(text: &str, scenario: &Scenario, folder: &Path) 
                 .to_string(),
         )
     })
+}
+
+/// As `relocate_programs`, for the images and the sources of mounts.
+pub(super) fn relocate_trees(text: &str, scenario: &Scenario, folder: &Path) -> String {
+    let trees = scenario.list_trees().into_iter();
+    let paths: BTreeMap<String, String> = trees.map(|tree| (tree.name, tree.path)).collect();
+
+    replace_strings(text, &mut |string| {
+        let path = paths
+            .get(&string.value)
+            .filter(|_| string.may_name_tree())?;
+        Some(
+            make_path_relative(folder, Path::new(path))
+                .display()
+                .to_string(),
+        )
+    })
+}
+
+/// A colon begins the name of an image or an option, which is no part of the path.
+fn locate_tree(name: &str, from: &str) -> String {
+    let (path, ending) = name.split_at(name.find(':').unwrap_or(name.len()));
+    let path = join_to_folder(path, from);
+
+    match path.as_os_str().is_empty() {
+        true => format!(".{ending}"),
+        false => format!("{}{ending}", path.display()),
+    }
 }
 
 /// `scenarios` are those of one file.
@@ -561,7 +591,7 @@ fn find_similar_table(name: &str) -> Option<&'static str> {
     })
 }
 
-fn normalize_path(path: &Path) -> PathBuf {
+pub(super) fn normalize_path(path: &Path) -> PathBuf {
     let mut parts: Vec<Component<'_>> = Vec::new();
     for part in path.components() {
         match (part, parts.last()) {

@@ -522,6 +522,14 @@ fn read_variant(
             .ok_or_else(|| "there is no such file".to_owned())
     };
 
+    let locate = |name: &str, _: &str| {
+        let tree = original
+            .list_trees()
+            .into_iter()
+            .find(|one| one.name == name);
+        Ok(tree.ok_or("there is no such file")?.path)
+    };
+
     let source = Source {
         path: SCENARIO,
         name: original.name.clone(),
@@ -529,7 +537,10 @@ fn read_variant(
     };
 
     // The limit holds for the whole command, even if an edit has removed it from the text.
-    let mut variant = Reader::new(protocols).opener(&open).read(source)?;
+    let mut variant = Reader::new(protocols)
+        .opener(&open)
+        .with_tree_locator(&locate)
+        .read(source)?;
     variant.limits.memory_bytes = original.limits.memory_bytes;
     Ok(variant)
 }
@@ -561,7 +572,9 @@ pub(super) fn copy_referenced_files(
     let mut copies = Vec::new();
     let text = replace_strings(text, &mut |string| {
         // A copy of a program would lack the files that it imports.
-        if has_programs && ProgramFile::KEYS.contains(&string.key.as_str()) {
+        if (has_programs && ProgramFile::KEYS.contains(&string.key.as_str()))
+            || string.may_name_tree()
+        {
             return None;
         }
 

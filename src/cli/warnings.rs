@@ -80,11 +80,13 @@ pub(super) fn print_message(message: &str) {
     );
 }
 
-/// Prints a note from any thread. Stderr must be a terminal.
-#[cfg(feature = "wasm")]
+/// Prints a note from any thread.
 pub(super) fn print_note(message: &str) {
     // A progress bar draws itself again below the note.
-    let _ = console::Term::stderr().clear_line();
+    let terminal = console::Term::stderr();
+    if terminal.is_term() {
+        let _ = terminal.clear_line();
+    }
 
     let mut err = super::EscapingWriter::for_terminal(anstream::stderr());
     let _ = writeln!(err, "note: {message}");

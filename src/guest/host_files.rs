@@ -4,10 +4,15 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use super::kernel::{DATA, Kernel, TEMPORARY, copy_with_holes, find_ip_address};
+use super::images::{Container, MountKind};
+use super::kernel::{
+    DATA, Kernel, TEMPORARY, convert_name, copy_with_holes, find_ip_address, symlink,
+};
 use super::scratch::remove_folder;
 use super::services::Services;
-use super::wire::{MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER, USER};
+use super::wire::linux::S_IFDIR;
+use super::wire::root::{LINK_PREFIX, STUB_PREFIX, TREES_FOLDER};
+use super::wire::{Attributes, MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER, USER};
 use crate::base::{Address, ClientId, NodeId};
 
 /// Databases give these endings to their journals too, but those are no text.
@@ -20,7 +25,7 @@ const FOLDERS_IN_MEMORY: [&str; 2] = ["dev/shm", "tmp"];
 pub(super) fn write_system_files(
     own: Address,
     [nodes, clients]: [u32; 2],
-    services: &Services,
+    (services, container): (&Services, Option<&Container>),
     kernel: &mut Kernel,
 ) -> io::Result<()> {
     let nodes = (0..nodes).map(|node| Address::from(NodeId(node)));
@@ -57,7 +62,13 @@ pub(super) fn write_system_files(
             "nsswitch.conf",
             "passwd: files\ngroup: files\nhosts: files [NOTFOUND=return] dns\n".to_owned(),
         ),
-        ("resolv.conf", String::new()),
+        // musl asks a name server for each unknown name, and would wait five seconds for none.
+        (
+            "resolv.conf",
+            container
+                .map_or("", |_| "options timeout:1 attempts:1\n")
+                .to_owned(),
+        ),
         ("passwd", users),
         (
             "group",
@@ -71,6 +82,43 @@ pub(super) fn write_system_files(
         fs::write(folder.join(name), text)?;
         kernel.folder.adopt(&folder.join(name), OTHER_DEVICE)?;
     }
+
+    container.map_or(Ok(()), |container| {
+        link_files_of_container(container, kernel.real_folder())
+    })
+}
+
+/// Creates `/dev` of a host with its own root, and the links to its trees.
+fn link_files_of_container(container: &Container, own: &Path) -> io::Result<()> {
+    const DEVICES: [&str; 6] = ["full", "null", "random", "tty", "urandom", "zero"];
+    const STREAMS: [(&str, &str); 4] = [
+        ("fd", ""),
+        ("stdin", "/0"),
+        ("stdout", "/1"),
+        ("stderr", "/2"),
+    ];
+
+    let trees = own.join(TREES_FOLDER);
+    fs::create_dir(&trees)?;
+    for (index, tree) in container.trees.iter().enumerate() {
+        symlink(&tree.folder, trees.join(index.to_string()))?;
+    }
+
+    let devices = own.join(SYSTEM_FOLDER).join("dev");
+    fs::create_dir(&devices)?;
+    let link = |prefix: &[u8], target: String, name: &str| {
+        symlink(
+            convert_name(&[prefix, target.as_bytes()].concat()),
+            devices.join(name),
+        )
+    };
+
+    for name in DEVICES {
+        link(STUB_PREFIX, format!("/dev/{name}"), name)?;
+    }
+    for (name, number) in STREAMS {
+        link(LINK_PREFIX, format!("/proc/self/fd{number}"), name)?;
+    }
     Ok(())
 }
 
@@ -82,6 +130,34 @@ pub(super) fn empty_folders_in_memory(kernel: &mut Kernel) -> io::Result<()> {
         fs::create_dir_all(&folder)?;
 
         kernel.folder.adopt(&folder, MEMORY_DEVICE)?;
+    }
+
+    kernel.find_container().map_or(Ok(()), |container| {
+        create_memory_of_container(&container, kernel)
+    })
+}
+
+/// Each user can write to these folders.
+fn create_memory_of_container(container: &Container, kernel: &mut Kernel) -> io::Result<()> {
+    let mounts = container.mounts.iter().enumerate();
+    let mounts = mounts.filter(|(_, mount)| mount.kind == MountKind::Memory);
+    let names = mounts.map(|(position, _)| Container::locate_memory(position));
+
+    for name in names.chain([format!("{SYSTEM_FOLDER}/dev/shm")]) {
+        let folder = kernel.real_folder().join(name);
+        fs::create_dir_all(&folder)?;
+
+        let id = kernel.folder.adopt(&folder, MEMORY_DEVICE)?;
+        kernel.folder.find_inode(id).attributes = Some(Attributes {
+            mode: S_IFDIR | 0o1_777,
+            ..Attributes::default()
+        });
+    }
+
+    for (path, stub) in container.list_stubs_in_memory() {
+        let real = kernel.real_folder().join(path);
+        fs::create_dir_all(real.with_file_name(""))?;
+        symlink(convert_name(&stub), &real)?;
     }
     Ok(())
 }

@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::Tree;
 use super::used_files::UsedFiles;
 use crate::base::SimTime;
 
@@ -56,6 +57,14 @@ impl Inspection {
         USED_FILES.with_borrow_mut(|files| {
             if let Some(files) = files {
                 files.add_loaded_file(file);
+            }
+        });
+    }
+
+    pub(super) fn report_tree(name: &str, tree: &Tree) {
+        USED_FILES.with_borrow_mut(|files| {
+            if let Some(files) = files {
+                files.trees.insert((name.to_owned(), tree.id.clone()));
             }
         });
     }

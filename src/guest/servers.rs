@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::kernel::{DamageKind, FileSystemKind, KernelLink};
 use super::services::Services;
-use super::{Guest, GuestFailure};
+use super::{Guest, GuestFailure, Mounts};
 use crate::base::keys::{
     KeyKind, ProgramFile, SettingType, SettingValue, Settings, choices, settings,
 };
@@ -28,7 +28,7 @@ settings! {
         pub(crate) processes: Vec<String> = Vec::new(), KeyKind::Texts;
         /// The files in the working folder of each host, as a table from their paths to templates.
         /// A template can use `name`, `address`, `id`, `hosts`, `bin` and the `variables` in the
-        /// syntax of Jinja, as in `bind {{ address }}`.
+        /// syntax of Jinja, as in `bind {{ address }}`. With an `image`, a path can be absolute.
         pub(crate) files: NamedTexts = NamedTexts::default(), KeyKind::ProtocolSettings;
         /// Further variables of the templates, as a table from their names to texts. Of a list of
         /// texts, swarm testing draws one, and other runs use the first.
@@ -77,6 +77,19 @@ settings! {
         /// Path of a server that is not installed, relative to the folder of the scenario. A command
         /// names it as `{{ bin }}`, and its folder as `{{ bin_folder }}`.
         pub(crate) bin: Option<ProgramFile> = None, KeyKind::Program;
+        /// Gives each host its own root, with the programs and the C library of a container. It is the
+        /// path of a folder, of an archive of `docker save` or of an OCI layout. One of several images
+        /// is selected as in `"images.tar:redis:7"`. Its command is the default of `processes`.
+        pub(crate) image: Option<ProgramFile> = None, KeyKind::Program;
+        /// A table from paths within the `image` to what they show: `"volume"`, `"tmpfs"`, or the path of
+        /// one of your files or folders, of which each host gets a copy. The ending `:ro` forbids changes.
+        pub(crate) mounts: Mounts = Mounts::default(), KeyKind::ProtocolSettings;
+        /// Replaces the user of the `image`. It is a name or a number, and can end with `:GROUP`.
+        pub(crate) user: Option<String> = None, KeyKind::Text;
+        /// Replaces the working folder of the `image`.
+        pub(crate) working_folder: Option<String> = None, KeyKind::Text;
+        /// Replaces the signal with which a shutdown stops the programs of the `image`, as in `"SIGINT"`.
+        pub(crate) stop_signal: Option<String> = None, KeyKind::Text;
         /// Path of the program of the clients, relative to the folder of the scenario. It reads
         /// requests on stdin, and executes them with the driver of the server. Clients need it.
         pub(crate) client: Option<ProgramFile> = None, KeyKind::Program;

@@ -6,8 +6,14 @@ use std::convert::Infallible;
 use std::ops::Range;
 
 use super::servers::{NamedTexts, ServerConfig};
-use crate::base::keys::{Key, KeyKind, ProgramFile, SettingType, SettingValue, Settings, settings};
+use super::{Mounts, Program};
+use crate::base::keys::{
+    Key, KeyKind, ProgramFile, SettingType, SettingValue, Settings, quote_input, settings,
+};
 use crate::base::{Address, NodeId, SimDuration};
+
+/// The default of `processes` on a host with an image.
+pub(crate) const COMMAND_OF_IMAGE: &str = "{{ entrypoint }} {{ command }}";
 
 settings! {
     /// One table of `servers.services`.
@@ -15,9 +21,9 @@ settings! {
     pub(crate) struct ServiceConfig {
         /// Number of hosts. A single one has the name of the service. Several are called `NAME-0`,
         /// `NAME-1` and so on, and the name of the service has all their addresses.
-        pub(crate) hosts: u32 = 1, KeyKind::count(1..=1_000, "hosts");
-        /// The commands that each host starts, as in `[servers]`. A service without any is a *job*,
-        /// such as a migration: it runs its `form` once, and no fault hits it.
+        pub(crate) hosts: u32 = 1, KeyKind::count(1..=Program::MAX_NODES as u64, "hosts");
+        /// The commands that each host starts, as in `[servers]`. A service with `form` in their
+        /// place is a *job*, such as a migration: it runs that once, and no fault hits it.
         pub(crate) processes: Vec<String> = Vec::new(), KeyKind::Texts;
         /// Commands that each host runs on its empty disk, as in `[servers]`.
         pub(crate) prepare: Vec<String> = Vec::new(), KeyKind::Texts;
@@ -38,10 +44,22 @@ settings! {
         pub(crate) commands: NamedTexts = NamedTexts::default(), KeyKind::ProtocolSettings;
         /// Replaces `servers.bin`.
         pub(crate) bin: Option<ProgramFile> = None, KeyKind::Program;
+        /// Replaces `servers.image`.
+        pub(crate) image: Option<ProgramFile> = None, KeyKind::Program;
+        /// Mounts of each host, in addition to those of `[servers]`.
+        pub(crate) mounts: Mounts = Mounts::default(), KeyKind::ProtocolSettings;
+        /// Replaces `servers.user`.
+        user: Option<String> = None, KeyKind::Text;
+        /// Replaces `servers.working_folder`.
+        working_folder: Option<String> = None, KeyKind::Text;
+        /// Replaces `servers.stop_signal`.
+        stop_signal: Option<String> = None, KeyKind::Text;
         /// Replaces `servers.restart_after`.
         pub(crate) restart_after: Option<SimDuration> = None, KeyKind::TIMEOUT;
         /// Further names that have the addresses of the service.
         pub(crate) aliases: Vec<String> = Vec::new(), KeyKind::Texts;
+        /// The name that the hosts have for themselves, in place of that of the service. It is also an alias.
+        pub(crate) hostname: Option<String> = None, KeyKind::Text;
         /// If true, no fault stops, pauses or slows the hosts and their processes, or hits their
         /// disks and clocks. Their links can still fail, because each has another end.
         spared: bool = const { false };
@@ -99,7 +117,15 @@ impl Services {
 
     /// True if `[[node_settings]]` replaces `key` in the service of a node, and not in `[servers]`.
     pub(crate) fn is_replaceable(key: &str) -> bool {
-        const OF_CLUSTER: [&str; 2] = ["form", "commands"];
+        const OF_CLUSTER: [&str; 7] = [
+            "form",
+            "commands",
+            "image",
+            "mounts",
+            "user",
+            "working_folder",
+            "stop_signal",
+        ];
 
         let has_key = |keys: &[Key]| keys.iter().any(|own| own.name == key);
         has_key(ServiceConfig::KEYS) && has_key(ServerConfig::KEYS) && !OF_CLUSTER.contains(&key)
@@ -129,7 +155,8 @@ impl Services {
             return vec![host.to_string()];
         };
 
-        let mut names = vec![service.name_host(node)];
+        let mut names = Vec::from_iter(service.config.hostname.clone());
+        names.push(service.name_host(node));
         names.extend((service.config.hosts > 1).then(|| service.name.to_owned()));
         names.extend_from_slice(&service.config.aliases);
         names
@@ -152,7 +179,11 @@ impl SettingType for Services {
                 continue;
             };
 
-            let config = ServiceConfig::from_settings(table);
+            let mut config = ServiceConfig::from_settings(table);
+            if (config.image.is_some() || settings.has_key("image")) && config.form.is_empty() {
+                add_command_of_image(&mut config.processes);
+            }
+
             let nodes = start..start + config.hosts;
             start = nodes.end;
             services.push(Service {
@@ -162,6 +193,44 @@ impl SettingType for Services {
             });
         }
         Some(Services(services))
+    }
+}
+
+pub(crate) fn check_host_name(name: &str, is_alias: bool) -> Result<(), String> {
+    /// The limit of a label in DNS (RFC 1035, 2.3.4).
+    const MAX_NAME_BYTES: usize = 63;
+
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    let is_label = |label: &str| {
+        label.starts_with(|c: char| c.is_ascii_alphanumeric()) && label.chars().all(is_allowed)
+    };
+    let labels = match is_alias {
+        true => name.split('.').collect(),
+        false => vec![name],
+    };
+
+    let lower = name.to_ascii_lowercase();
+    let is_of_client = (lower.strip_prefix('c')).is_some_and(|id| id.parse::<u32>().is_ok());
+
+    let why = if !labels.iter().all(|label| is_label(label)) {
+        "expected a name of letters, digits, `-` and `_`; only `aliases` can have dots"
+    } else if labels.iter().any(|label| label.len() > MAX_NAME_BYTES) {
+        &format!("expected a name of at most {MAX_NAME_BYTES} characters")
+    } else if name.chars().all(|c| c.is_ascii_digit() || c == '.') {
+        "programs would take this name for an address"
+    } else if is_of_client {
+        "the clients have such names"
+    } else if lower == "localhost" {
+        "each host has this name for itself"
+    } else {
+        return Ok(());
+    };
+    Err(format!("{}: {why}", quote_input(name)))
+}
+
+fn add_command_of_image(processes: &mut Vec<String>) {
+    if processes.is_empty() {
+        processes.push(COMMAND_OF_IMAGE.to_owned());
     }
 }
 
@@ -202,6 +271,9 @@ impl ServerConfig {
     pub(crate) fn of_host(&self, node: NodeId) -> ServerConfig {
         let mut all = self.clone();
         let Some(Service { config: own, .. }) = self.services.of_node(node) else {
+            if self.image.is_some() && self.run.is_none() {
+                add_command_of_image(&mut all.processes);
+            }
             return all;
         };
 
@@ -212,6 +284,12 @@ impl ServerConfig {
         all.files.add(&own.files);
         all.commands.add(&own.commands);
 
+        all.mounts.add(&own.mounts);
+
+        all.image = own.image.clone().or(all.image);
+        all.user = own.user.clone().or(all.user);
+        all.working_folder = own.working_folder.clone().or(all.working_folder);
+        all.stop_signal = own.stop_signal.clone().or(all.stop_signal);
         all.bin = own.bin.clone().or(all.bin);
         all.restart_after = own.restart_after.or(all.restart_after);
         all

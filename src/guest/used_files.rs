@@ -22,12 +22,15 @@ pub(crate) struct UsedFiles {
     pub(crate) started: BTreeSet<PathBuf>,
     /// The shared libraries of native programs, and the files that they have opened for reading.
     pub(crate) loaded: BTreeSet<PathBuf>,
+    /// The images and the bind mounts. Each has its name in the scenario, and a hash of its content.
+    pub(crate) trees: BTreeSet<(String, String)>,
 }
 
 impl UsedFiles {
     pub(crate) fn add_all(&mut self, other: UsedFiles) {
         self.started.extend(other.started);
         self.loaded.extend(other.loaded);
+        self.trees.extend(other.trees);
     }
 
     pub(super) fn add_loaded_file(&mut self, path: &Path) {

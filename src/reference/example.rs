@@ -90,6 +90,11 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "pinned_deliveries.from" | "pinned_draws.of" => "\"n0\"",
         "pinned_deliveries.to" => "\"n1\"",
         "pinned_deliveries.latency" => "\"3ms\"",
+        "servers.image" => "\"images.tar:redis:7\"",
+        "servers.mounts" => "{ \"/data\" = \"volume\" }",
+        "servers.user" => "\"redis\"",
+        "servers.working_folder" => "\"/data\"",
+        "servers.stop_signal" => "\"SIGINT\"",
         "node_settings.since" => "\"0s\"",
         _ => return None,
     })
@@ -109,6 +114,10 @@ pub(super) fn list_required_lines(protocol: &ProtocolSpec) -> &'static [&'static
 
 /// The first two are required, and take the place of the required lines of servers.
 const KEYS_OF_CRASH_TESTS: [&str; 3] = ["run", "check", "only_kills"];
+
+/// The first one names an archive, and the others need it.
+pub(super) const KEYS_OF_IMAGES: [&str; 5] =
+    ["image", "mounts", "user", "working_folder", "stop_signal"];
 
 /// They take the place of `processes`.
 const KEYS_OF_SERVICES: [&str; 2] = ["services", "clients_ask"];
@@ -221,6 +230,16 @@ impl Reference {
             && KEYS_OF_SERVICES.contains(&key.name)
         {
             return Some(TWO_SERVICES.to_owned());
+        }
+
+        if let Topic::Key(entry, key) = topic
+            && entry.section.name == "servers"
+            && KEYS_OF_IMAGES.contains(&key.name)
+        {
+            let is_shown = |own: &&Key| [key.name, "image", "client"].contains(&own.name);
+            let lines =
+                self.format_example_lines("servers", entry.section.keys.iter().filter(is_shown));
+            return Some(format!("[servers]\n{lines}"));
         }
 
         let example = self.create_example_lines(topic)?;

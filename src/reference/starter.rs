@@ -4,7 +4,7 @@
 
 use super::columns::wrap_and_indent_paragraph;
 use super::editions::is_older_name;
-use super::example::list_required_lines;
+use super::example::{KEYS_OF_IMAGES, list_required_lines};
 use super::{Reference, join_key_path};
 use crate::base::keys::{Key, KeyKind, Section};
 use crate::faults::{FaultKind, SECTION as FAULTS, list_schedulable_fault_kinds};
@@ -223,6 +223,9 @@ impl Reference {
                 _ if is_required => example + "\n",
                 // The example names a file that does not exist.
                 "servers.bin" => format_toml_comment(&example),
+                _ if name == "servers" && KEYS_OF_IMAGES.contains(&key.name) => {
+                    format_toml_comment(&example)
+                }
                 // A crash test has no `processes`, and services have their own.
                 "servers.run"
                 | "servers.check"

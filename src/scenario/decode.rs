@@ -12,7 +12,9 @@ use super::diagnostics::{
     MAX_KEPT, find_name_within_two_edits, find_origin, find_similar_name, format_alternatives,
     point_to_related_key, quote_input, suggest_protocols, suggest_valid_names,
 };
+use super::images::IMAGE;
 use super::pins::is_pin_section;
+use super::reader::TreeLocator;
 use super::search::{Version, list_random_fault_kinds};
 use super::sections::{MAX_NODES, list_sections};
 use super::sources::{ScenarioFiles, SourceFile};
@@ -28,6 +30,7 @@ use crate::base::{Digest, ForkedSeed, NodeId, Probability, Seed, SimDuration};
 use crate::check::transactions::IsolationLevel;
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::list_schedulable_fault_kinds;
+use crate::guest::Mounts;
 use crate::guest::{ServerConfig, ServiceConfig};
 use crate::monitor::{DURABLE_STATE, EXCLUSIVE_LEASES, HEALTH_CHECKS};
 use crate::network::topology::Topology;
@@ -50,6 +53,7 @@ pub(super) struct Decoder<'p> {
     pub(super) topology: Option<Arc<Topology>>,
     pub(super) sources: &'p ScenarioFiles,
     pub(super) open: FileOpener<'p>,
+    pub(super) locate: TreeLocator<'p>,
     /// Files that the scenario refers to, such as latency matrices.
     pub(super) attachments: Vec<SourceFile>,
     pub(super) contestants: BTreeSet<String>,
@@ -92,6 +96,7 @@ impl<'p> Decoder<'p> {
             topology: None,
             sources,
             open: reader.open,
+            locate: reader.locate,
             attachments: Vec::new(),
             contestants: BTreeSet::new(),
             contestant: None,
@@ -460,6 +465,12 @@ impl<'p> Decoder<'p> {
             }
             _ if self.has_servers() && key.is_table_of_services() => {
                 self.decode_services(value).map(SettingValue::Table)
+            }
+            _ if self.has_servers() && key.name == IMAGE => {
+                self.decode_image(value).map(SettingValue::Program)
+            }
+            _ if self.has_servers() && key.name == Mounts::KEY => {
+                self.decode_mounts(value).map(SettingValue::Table)
             }
             _ if self.has_servers() && key.is_table_of_texts() => {
                 self.decode_named_texts(value).map(SettingValue::Table)

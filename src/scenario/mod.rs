@@ -42,6 +42,7 @@ mod edition;
 mod effects;
 mod expectations;
 mod faults;
+mod images;
 mod latency;
 mod node_settings;
 mod other_protocols;

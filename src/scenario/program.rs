@@ -53,6 +53,17 @@ impl Scenario {
 
     /// Also lists the files of servers and of their clients.
     pub(crate) fn list_program_files(&self) -> Vec<ProgramFile> {
+        let files = self.list_named_files().into_iter();
+        files.filter(|file| !file.is_tree).collect()
+    }
+
+    /// Lists the images of hosts, and the sources of their mounts.
+    pub(crate) fn list_trees(&self) -> Vec<ProgramFile> {
+        let files = self.list_named_files().into_iter();
+        files.filter(|file| file.is_tree).collect()
+    }
+
+    fn list_named_files(&self) -> Vec<ProgramFile> {
         fn collect(settings: &Settings, files: &mut Vec<ProgramFile>) {
             for (_, value) in settings.iter() {
                 match value {

@@ -41,6 +41,9 @@ pub struct Opened {
 /// Opens a file by its name, such as `base.toml`, and the path of the file that contains this name.
 pub type FileOpener<'a> = &'a dyn Fn(&str, &str) -> Result<Opened, String>;
 
+/// Takes what a [`FileOpener`] does, and returns the path of an image or of the source of a mount.
+pub(crate) type TreeLocator<'a> = &'a dyn Fn(&str, &str) -> Result<String, String>;
+
 /// Reads scenarios that need more than [`read`]: `--set` values, other files, or contestants.
 #[derive(Clone, Copy)]
 pub struct Reader<'a> {
@@ -51,6 +54,7 @@ pub struct Reader<'a> {
     /// The number of the last overrides that come from the option `--vary`.
     varied: usize,
     pub(super) open: FileOpener<'a>,
+    pub(super) locate: TreeLocator<'a>,
     /// Takes the path and the text of a base file.
     is_shipped: fn(&str, &str) -> bool,
 }
@@ -73,6 +77,7 @@ impl<'a> Reader<'a> {
             overrides: &[],
             varied: 0,
             open: &|_, _| Err("no other file can be opened here".to_owned()),
+            locate: &|_, _| Err("only `Registry::parse` and the commands open images".to_owned()),
             is_shipped: |_, _| false,
         }
     }
@@ -90,6 +95,10 @@ impl<'a> Reader<'a> {
     /// Lets scenarios refer to other files, such as a base file in `extends`.
     pub fn opener(self, open: FileOpener<'a>) -> Self {
         Reader { open, ..self }
+    }
+
+    pub(crate) fn with_tree_locator(self, locate: TreeLocator<'a>) -> Self {
+        Reader { locate, ..self }
     }
 
     /// A shipped scenario does not pass on its edition. It can take a newer one in any release, and

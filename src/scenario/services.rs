@@ -177,7 +177,9 @@ fn translate_key(unknown: &str) -> Option<&'static str> {
         "healthcheck" => Some("health"),
         "env" => Some("environment"),
         "restart" => Some("restart_after"),
-        "hostname" => Some("aliases"),
+        "container_name" => Some("aliases"),
+        "volumes" | "tmpfs" => Some("mounts"),
+        "working_dir" => Some("working_folder"),
         _ => None,
     }
 }

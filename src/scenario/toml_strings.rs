@@ -6,15 +6,27 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use toml_writer::{ToTomlValue, TomlStringBuilder};
 
+use super::images::IMAGE;
 use crate::base::SortIndirectly;
 use crate::base::keys::quote_for_toml;
+use crate::guest::Mounts;
 
 /// A string in a TOML text.
 pub(crate) struct TomlString {
     /// The innermost key. The elements of an array have the key of the array.
     pub(crate) key: String,
+    /// The key of the table that has `key`.
+    table: String,
     pub(crate) value: String,
     span: Range<usize>,
+}
+
+impl TomlString {
+    /// True for the path of an image, or of the source of a mount.
+    pub(crate) fn may_name_tree(&self) -> bool {
+        let has_texts = ["variables", "files", "commands"].contains(&self.table.as_str());
+        (self.key == IMAGE && !has_texts) || self.table == Mounts::KEY
+    }
 }
 
 /// Replaces each string for which `replace` returns another one.
@@ -39,7 +51,7 @@ pub(crate) fn unfold_strings(text: &str) -> String {
 fn rewrite_strings(text: &str, rewrite: &mut dyn FnMut(&TomlString) -> Option<String>) -> String {
     let (root, _) = DeTable::parse_recoverable(text);
     let mut strings = Vec::new();
-    collect_strings_of_table(root.get_ref(), &mut strings);
+    collect_strings_of_table("", root.get_ref(), &mut strings);
 
     // A replacement moves only the text behind it.
     strings.sort_indirectly_by_key(|string| string.span.start);
@@ -53,25 +65,30 @@ fn rewrite_strings(text: &str, rewrite: &mut dyn FnMut(&TomlString) -> Option<St
     text
 }
 
-fn collect_strings_of_table(table: &DeTable<'_>, strings: &mut Vec<TomlString>) {
+fn collect_strings_of_table(name: &str, table: &DeTable<'_>, strings: &mut Vec<TomlString>) {
     for (key, value) in table {
-        collect_strings(key.get_ref(), value, strings);
+        collect_strings([name, key.get_ref()], value, strings);
     }
 }
 
-fn collect_strings(key: &str, value: &Spanned<DeValue<'_>>, strings: &mut Vec<TomlString>) {
+fn collect_strings(
+    [table, key]: [&str; 2],
+    value: &Spanned<DeValue<'_>>,
+    strings: &mut Vec<TomlString>,
+) {
     match value.get_ref() {
         DeValue::String(text) => strings.push(TomlString {
             key: key.to_owned(),
+            table: table.to_owned(),
             value: text.to_string(),
             span: value.span(),
         }),
         DeValue::Array(elements) => {
             for element in elements {
-                collect_strings(key, element, strings);
+                collect_strings([table, key], element, strings);
             }
         }
-        DeValue::Table(table) => collect_strings_of_table(table, strings),
+        DeValue::Table(inner) => collect_strings_of_table(key, inner, strings),
         _ => {}
     }
 }
@@ -85,7 +102,7 @@ mod tests {
         let text = r#"files = { a = "\nx = \"1\"\r\n\\ \"\"\"\n", b = 'c' }"#;
         let list_values = |text: &str| {
             let mut strings = Vec::new();
-            collect_strings_of_table(DeTable::parse(text).unwrap().get_ref(), &mut strings);
+            collect_strings_of_table("", DeTable::parse(text).unwrap().get_ref(), &mut strings);
             Vec::from_iter(strings.into_iter().map(|string| string.value))
         };
 

@@ -29,6 +29,7 @@ impl Executables {
         for path in files.started.union(&files.loaded) {
             executables.add_file(recall_name(path, home), path);
         }
+        executables.0.extend(files.trees);
         (result, executables)
     }
 

@@ -373,6 +373,11 @@ fn every_example_is_a_valid_scenario() {
             _ => true,
         });
         let protocol = own.unwrap_or_else(|| panic!("{topic:?} belongs to no protocol"));
+
+        // Only a command opens an image, so a test of the commands has these examples.
+        if example.contains("image = ") {
+            continue;
+        }
         read(protocol, &scenario_of(protocol, &example));
         examples += 1;
     }

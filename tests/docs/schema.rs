@@ -138,6 +138,12 @@ fn complete_scenario(reference: &Reference, example: &str) -> String {
     }
 
     let of = |name: &str| format!("protocol = \"{name}\"\n{example}");
+
+    // The reader of these tests opens no image.
+    if example.contains("image = ") {
+        return of("servers");
+    }
+
     let mut all = reference
         .protocols()
         .iter()

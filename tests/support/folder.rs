@@ -89,6 +89,7 @@ impl Folder {
             fs::remove_file(&path).unwrap();
         }
 
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, text).unwrap();
     }
 

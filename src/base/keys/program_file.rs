@@ -25,6 +25,8 @@ pub struct ProgramFile {
     pub(crate) head: Vec<u8>,
     /// The text of a small file.
     pub(crate) script: Option<Arc<str>>,
+    /// True for an image or the source of a mount, of which only the name and the path are known.
+    pub(crate) is_tree: bool,
 }
 
 impl ProgramFile {
@@ -42,6 +44,14 @@ impl ProgramFile {
             head: bytes[..bytes.len().min(HEAD_BYTES)].to_vec(),
             script: (bytes.len() <= MAX_SCRIPT_BYTES)
                 .then(|| String::from_utf8_lossy(bytes).into()),
+            is_tree: false,
+        }
+    }
+
+    pub(crate) fn of_tree(name: &str, path: &str) -> Self {
+        ProgramFile {
+            is_tree: true,
+            ..ProgramFile::new(name, path, b"")
         }
     }
 }

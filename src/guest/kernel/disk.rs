@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use super::content::{PAGE_BYTES, find_pages};
 use super::edits::{ALL_PAGES, Piece};
@@ -16,6 +17,7 @@ use super::syncs::{SyncOutcome, Syncs};
 use super::transcript::Transcript;
 use super::{Caller, ProgramIndex};
 use crate::base::SimTime;
+use crate::guest::images::Container;
 use crate::guest::scratch::remove_folder;
 use crate::guest::wire::linux::{S_IFDIR, S_IFMT, S_IFREG};
 use crate::guest::wire::{
@@ -23,6 +25,8 @@ use crate::guest::wire::{
     OWN_DEVICE, Reply, Span,
 };
 
+/// The real folders of `Disk::roots`.
+pub(super) const ROOTS: [&str; 2] = [DATA, TEMPORARY];
 pub(super) const MODE_OF_FOLDER: u32 = S_IFDIR | 0o755;
 /// A commit can sync a few files in turn, such as a journal and a database.
 const RECENT_SYNCS: usize = 4;
@@ -33,6 +37,8 @@ pub(in crate::guest) struct Disk {
     pub(super) files: FileSystem,
     /// The folders in which programs may write.
     pub(super) roots: Vec<FileId>,
+    /// With a container, the first of the `roots` is that of the host, and paths begin with a slash.
+    pub(in crate::guest) container: Option<Rc<Container>>,
     pub(in crate::guest) is_full: bool,
     pub(super) mappings: Mappings,
     /// When all mapped files were last searched for changes.
@@ -59,10 +65,15 @@ pub(crate) enum DiskEvent {
 }
 
 impl Disk {
-    pub(in crate::guest) fn new(rules: DiskRules, folder: &mut OwnFolder) -> io::Result<Self> {
+    pub(in crate::guest) fn new(
+        rules: DiskRules,
+        container: Option<Rc<Container>>,
+        folder: &mut OwnFolder,
+    ) -> io::Result<Self> {
         let mut disk = Disk {
             files: FileSystem::new(rules),
             roots: Vec::new(),
+            container: None,
             is_full: false,
             mappings: Mappings::default(),
             searched_at: SimTime::ZERO,
@@ -72,7 +83,7 @@ impl Disk {
             events: Vec::new(),
         };
 
-        for name in [DATA, TEMPORARY] {
+        for name in ROOTS {
             let path = folder.path().join(name);
             remove_folder(&path)?;
             fs::create_dir(&path)?;
@@ -81,6 +92,10 @@ impl Disk {
             let id = folder.adopt(&path, OWN_DEVICE)?;
             disk.add_file(id, MODE_OF_FOLDER).path = name.to_owned();
             disk.roots.push(id);
+        }
+
+        if let Some(container) = container {
+            disk.attach_container(container, folder);
         }
         Ok(disk)
     }
@@ -129,6 +144,7 @@ impl Disk {
                 entries,
                 is_new_file,
                 reply,
+                ..
             } => {
                 self.link(entries, is_new_file, folder);
                 reply.done()
@@ -218,6 +234,18 @@ impl Disk {
                 self.syncs.check(id, since)?;
                 reply.done()
             }
+            FileRequest::DescribeShared { path, reply } => {
+                let container = self.container.as_ref().ok_or(Errno::INVAL)?;
+                reply.with(
+                    container
+                        .describe_shared(convert_name(&path))
+                        .ok_or(Errno::NOENT)?,
+                )
+            }
+            FileRequest::Unshare { name, reply } => {
+                self.unshare_for_program(&name, folder)?;
+                reply.done()
+            }
             FileRequest::MeasureSpace { reply } => reply.with(self.measure_space()),
             FileRequest::Describe {
                 file,
@@ -242,6 +270,8 @@ impl Disk {
         let written = match &request {
             FileRequest::Write { offset, bytes, .. } => *offset..offset + bytes.len() as u64,
             FileRequest::Describe { .. }
+            | FileRequest::DescribeShared { .. }
+            | FileRequest::Unshare { .. }
             | FileRequest::CheckWritable { .. }
             | FileRequest::CloseEmptied { .. }
             | FileRequest::CheckSync { .. }
@@ -313,6 +343,7 @@ impl Disk {
         bytes: &[u8],
         folder: &mut OwnFolder,
     ) -> io::Result<()> {
+        let path = self.prepare_file(path, folder)?;
         let mut real = folder.path().join(DATA);
         let mut id = self.roots[0];
         let mut names = path.split('/').peekable();
@@ -359,13 +390,16 @@ impl Disk {
         log.is_some_and(|file| !file.unsynced.is_empty())
     }
 
-    /// Lists the regular files, each with its path within the host's folder and its real path.
+    /// Lists the regular files, each with its path within the host's folder or root, and its real path.
     pub(in crate::guest) fn list_files(&self, folder: &OwnFolder) -> Vec<(PathBuf, PathBuf)> {
         let paths = self.list_paths(folder.path()).into_iter();
         let regular = paths.filter(|(_, id)| self.files.files[id].mode & S_IFMT == S_IFREG);
 
-        let name =
-            |(path, _): (PathBuf, _)| Some((path.strip_prefix(folder.path()).ok()?.into(), path));
+        let top = match self.container {
+            Some(_) => folder.path().join(DATA),
+            None => folder.path().to_owned(),
+        };
+        let name = |(path, _): (PathBuf, _)| Some((path.strip_prefix(&top).ok()?.into(), path));
         regular.filter_map(name).collect()
     }
 
@@ -441,7 +475,11 @@ impl Disk {
 
     /// Returns a real path of the file. Only the rename of a folder makes a search necessary.
     pub(super) fn locate(&self, id: FileId, folder: &OwnFolder) -> Option<PathBuf> {
-        let latest = folder.path().join(&self.files.files[&id].path);
+        let path = &self.files.files[&id].path;
+        let latest = match path.strip_prefix('/') {
+            Some(in_root) => folder.path().join(DATA).join(in_root),
+            None => folder.path().join(path),
+        };
         if fs::metadata(&latest).is_ok_and(|file| folder.find(identify(&file).0) == Some(id)) {
             return Some(latest);
         }
@@ -572,12 +610,22 @@ impl Disk {
         self.files.files.entry(id).or_insert(File::new(mode))
     }
 
+    pub(super) fn list_roots(&self, real_folder: &Path) -> Vec<(PathBuf, FileId)> {
+        let paths = ROOTS.map(|name| real_folder.join(name));
+        paths.into_iter().zip(self.roots.iter().copied()).collect()
+    }
+
+    /// Returns the path that people get for a real one within the own folder.
+    pub(super) fn show_path(&self, real: &Path) -> String {
+        match real.strip_prefix(DATA) {
+            Ok(in_root) if self.container.is_some() => format!("/{}", in_root.display()),
+            _ => real.to_string_lossy().into_owned(),
+        }
+    }
+
     /// A folder precedes its files. The roots are not listed.
     pub(super) fn list_paths(&self, real_folder: &Path) -> Vec<(PathBuf, FileId)> {
-        let roots = self.roots.iter();
-        let mut paths: Vec<_> = roots
-            .map(|id| (real_folder.join(&self.files.files[id].path), *id))
-            .collect();
+        let mut paths = self.list_roots(real_folder);
 
         let mut next = 0;
         while let Some((folder, id)) = paths.get(next).cloned() {

@@ -45,7 +45,7 @@ pub(crate) struct DiskRules {
     pub(crate) tears_sectors: bool,
 }
 
-/// Also the inode that programs see.
+/// Also the inode that programs see, unless the file is from an image.
 pub(in crate::guest) type FileId = u64;
 /// A folder, and a name in it.
 pub(super) type Name = (FileId, Vec<u8>);
@@ -223,7 +223,7 @@ impl FileSystem {
         let find_path = |(folder, name): &Name| {
             format!(
                 "{}/{}",
-                self.files[folder].path,
+                self.files[folder].path.trim_end_matches('/'),
                 String::from_utf8_lossy(name)
             )
         };
@@ -281,6 +281,18 @@ impl FileSystem {
         self.journal.push_back(step);
         self.last_journaled = number;
         self.write_back();
+    }
+
+    /// The file has no name yet, and seems to have had this one ever since its folder exists.
+    pub(super) fn add_durable_name(&mut self, name: Name, id: FileId) {
+        let folder = self.files[&name.0].path.trim_end_matches('/');
+        let path = format!("{folder}/{}", String::from_utf8_lossy(&name.1));
+
+        let file = self.get(id);
+        (file.path, file.links, file.durable_links) = (path, 1, 1);
+
+        self.names.insert(name.clone(), id);
+        self.stored_names.insert(name, id);
     }
 
     pub(super) fn write(&mut self, id: FileId, offset: u64, bytes: Vec<u8>) {

@@ -9,8 +9,10 @@ use super::file_system::FileId;
 use super::real_files::identify;
 use crate::guest::START_OF_RUN_NS;
 use crate::guest::scratch::ScratchFolder;
+use crate::guest::wire::linux::{S_IFDIR, S_IFMT, S_ISGID};
 use crate::guest::wire::{
-    DiskSpace, FileDescription, FileRequest, Identity, Inode, OTHER_DEVICE, Reply, SAME_TIME,
+    Attributes, DiskSpace, Errno, FileDescription, FileRequest, Identity, Inode, OTHER_DEVICE,
+    Reply, SAME_TIME,
 };
 
 /// The working folder of a host.
@@ -47,10 +49,13 @@ impl OwnFolder {
     }
 
     /// Answers for a node without a disk.
-    pub(super) fn execute(&mut self, request: FileRequest) -> Reply {
+    pub(super) fn execute(&mut self, request: FileRequest) -> Result<Reply, Errno> {
         self.follow(&request);
 
-        match request {
+        Ok(match request {
+            FileRequest::DescribeShared { .. } | FileRequest::Unshare { .. } => {
+                return Err(Errno::INVAL);
+            }
             FileRequest::Describe {
                 file,
                 is_regular,
@@ -77,7 +82,7 @@ impl OwnFolder {
             | FileRequest::KeepMappings { reply, .. }
             | FileRequest::FollowMapping { reply, .. }
             | FileRequest::CheckSync { reply, .. } => reply.done(),
-        }
+        })
     }
 
     /// Returns `None` for a regular file that the node has not changed.
@@ -93,14 +98,17 @@ impl OwnFolder {
             FileRequest::Link {
                 entries,
                 is_new_file,
+                attributes,
                 ..
             } => {
                 for entry in entries {
-                    let device = self.modify(entry.folder).device;
+                    let parent = *self.modify(entry.folder);
 
                     // The real file system may have given it the inode of a removed file.
                     if *is_new_file {
-                        self.add(entry.file, device, now);
+                        let id = self.add(entry.file, parent.device, now);
+                        self.find_inode(id).attributes =
+                            attributes.map(|own| inherit_group(own, &parent));
                     } else if entry.mode != 0 {
                         self.get(entry.file).changed = now;
                     }
@@ -114,9 +122,15 @@ impl OwnFolder {
                     self.modify(*file);
                 }
             }
-            FileRequest::ChangeInode { file, times, .. } => {
+            FileRequest::ChangeInode {
+                file,
+                times,
+                attributes,
+                ..
+            } => {
                 let inode = self.get(*file);
                 inode.changed = now;
+                inode.attributes = attributes.or(inode.attributes);
 
                 for (own, time) in [&mut inode.accessed, &mut inode.modified]
                     .into_iter()
@@ -128,6 +142,8 @@ impl OwnFolder {
                 }
             }
             FileRequest::Describe { .. }
+            | FileRequest::DescribeShared { .. }
+            | FileRequest::Unshare { .. }
             | FileRequest::MeasureSpace { .. }
             | FileRequest::CheckWritable { .. }
             | FileRequest::Reserve { .. }
@@ -165,6 +181,10 @@ impl OwnFolder {
         Ok(())
     }
 
+    pub(in crate::guest) fn find_inode(&mut self, id: FileId) -> &mut Inode {
+        &mut self.inodes[id as usize - 1]
+    }
+
     pub(super) fn list_inodes(&self) -> &[Inode] {
         &self.inodes
     }
@@ -183,6 +203,7 @@ impl OwnFolder {
             accessed: time,
             modified: time,
             changed: time,
+            attributes: None,
         });
 
         self.ids.insert(file, number);
@@ -203,4 +224,19 @@ impl OwnFolder {
         let id = id.unwrap_or_else(|| self.add(file, OTHER_DEVICE, START_OF_RUN_NS));
         &mut self.inodes[id as usize - 1]
     }
+}
+
+/// A folder with the set-group-id bit passes on its group, and to folders also that bit (`man 7 inode`).
+fn inherit_group(mut own: Attributes, parent: &Inode) -> Attributes {
+    if let Some(parent) = parent
+        .attributes
+        .filter(|parent| parent.mode & S_ISGID != 0)
+    {
+        own.group = parent.group;
+
+        if own.mode & S_IFMT == S_IFDIR {
+            own.mode |= S_ISGID;
+        }
+    }
+    own
 }

@@ -12,8 +12,8 @@ use super::folder::OwnFolder;
 use super::real_files::{
     convert_name, identify, make_node, read_content, set_mode, symlink, write_content,
 };
-use crate::guest::wire::OWN_DEVICE;
 use crate::guest::wire::linux::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG};
+use crate::guest::wire::{Attributes, OWN_DEVICE};
 
 /// A folder precedes its files.
 pub(crate) struct DiskImage(Vec<ImageEntry>);
@@ -22,6 +22,7 @@ struct ImageEntry {
     /// Within the folder of the host.
     path: PathBuf,
     mode: u32,
+    attributes: Option<Attributes>,
     /// The target of a symbolic link.
     link: Vec<u8>,
     content: Content,
@@ -54,6 +55,7 @@ impl Disk {
             entries.push(ImageEntry {
                 path: real.strip_prefix(folder.path()).unwrap_or(&real).into(),
                 mode,
+                attributes: folder.list_inodes()[id as usize - 1].attributes,
                 link: self.files.files[&id].link.clone(),
                 content,
                 same_as,
@@ -69,10 +71,7 @@ impl Disk {
         DiskImage(entries): &DiskImage,
         folder: &mut OwnFolder,
     ) -> io::Result<()> {
-        let mut ids: BTreeMap<PathBuf, FileId> = BTreeMap::new();
-        for root in &self.roots {
-            ids.insert(self.files.files[root].path.clone().into(), *root);
-        }
+        let mut ids = BTreeMap::from_iter(self.list_roots(Path::new("")));
 
         for entry in entries {
             let real = folder.path().join(&entry.path);
@@ -118,6 +117,8 @@ impl Disk {
         }
 
         let id = folder.adopt(real, OWN_DEVICE)?;
+        folder.find_inode(id).attributes = entry.attributes;
+
         let file = self.add_file(id, entry.mode);
         file.link.clone_from(&entry.link);
         file.size = entry.content.size;

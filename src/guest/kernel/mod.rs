@@ -6,7 +6,8 @@
 //!   `survival` draw the rest. `mappings` finds the changes that no call makes.
 //!   `disk` connects them with the `syncs`. `restore` applies a crash to the real files, `damage`
 //!   changes synced files, and `image` copies a whole disk. `disk_copy` keeps one with all that is
-//!   unsynced, for the trial cuts, and `crash_draws` numbers its states.
+//!   unsynced, for the trial cuts, and `crash_draws` numbers its states. `root` fills the disk of a
+//!   host with an image.
 //! * `sockets` has the calls of TCP, `connection` the protocol, and `segment` its messages. `datagrams`
 //!   has UDP, and the sockets of `netlink`. `socket_index` finds them, `socket_table` lists
 //!   them for `/proc`, and `holders` knows their processes.
@@ -44,6 +45,7 @@ mod options;
 mod processes;
 mod real_files;
 mod restore;
+mod root;
 #[cfg(test)]
 mod scale_tests;
 mod sdk_output;
@@ -81,7 +83,7 @@ pub(super) use folder::{DATA, TEMPORARY};
 use holders::Holders;
 pub(crate) use image::DiskImage;
 use processes::Processes;
-pub(super) use real_files::copy_with_holes;
+pub(super) use real_files::{convert_name, copy_with_holes, symlink};
 pub(super) use sdk_output::SdkOutput;
 pub(crate) use sdk_output::UnreadOutput;
 pub(crate) use segment::{Segment, find_host, find_ip_address};
@@ -93,8 +95,9 @@ pub(crate) use transcript::{CallStage, KillPosition, Transcript};
 use watches::Watches;
 
 use super::Inspection;
+use super::images::Container;
 #[cfg(unix)]
-use super::native::inspect_other_program;
+use super::native::{Mapper, inspect_other_program};
 use super::wire::image::Image;
 use super::wire::{
     self, Errno, FileRequest, HostRequest, InspectedExecutable, News, Reply, Request, Slot,
@@ -233,6 +236,28 @@ impl Kernel {
 
     pub(super) fn real_folder(&self) -> &Path {
         self.folder.path()
+    }
+
+    pub(super) fn find_container(&self) -> Option<Rc<Container>> {
+        self.devices.as_ref()?.disk.container.clone()
+    }
+
+    #[cfg(unix)]
+    pub(super) fn find_mapper(&self) -> Mapper {
+        match self.find_container() {
+            Some(_) => Mapper::Library,
+            None => Mapper::Kernel,
+        }
+    }
+
+    #[cfg(unix)]
+    fn inspect_program(&self, path: &Path) -> Result<Image, String> {
+        inspect_other_program(path, self.find_mapper())
+    }
+
+    #[cfg(not(unix))]
+    fn inspect_program(&self, _: &Path) -> Result<Image, String> {
+        Ok(Image::default())
     }
 
     pub(super) fn has_news(&mut self, program: ProgramIndex) -> bool {
@@ -506,16 +531,16 @@ impl Kernel {
                 reply.done()
             }
             HostRequest::InspectExecutable { path, reply } => {
-                let (refusal, image) = match inspect_other_program(real_files::convert_name(&path))
-                {
+                let (refusal, image) = match self.inspect_program(convert_name(&path)) {
                     Ok(image) => (Vec::new(), image),
                     Err(why) => (why.into_bytes(), Image::default()),
                 };
                 reply.with(InspectedExecutable { refusal, image })
             }
             HostRequest::Load { path, reply } => {
-                let path = real_files::convert_name(&path);
-                if !path.starts_with(self.folder.path()) {
+                // The hash of an image stands for all its files.
+                let path = convert_name(&path);
+                if !path.starts_with(self.folder.path()) && self.find_container().is_none() {
                     Inspection::report_load(path);
                 }
                 reply.done()
@@ -556,7 +581,7 @@ impl Kernel {
 
     fn execute_for_file(&mut self, caller: Caller, request: FileRequest) -> Result<Reply, Errno> {
         let Some(devices) = &mut self.devices else {
-            return Ok(self.folder.execute(request));
+            return self.folder.execute(request);
         };
 
         let output = &mut devices.sdk_output;
@@ -691,9 +716,4 @@ impl Kernel {
         let messages = self.passed.iter().filter(|passed| passed.id == socket);
         self.holders.list_holders(socket).count() + messages.count()
     }
-}
-
-#[cfg(not(unix))]
-fn inspect_other_program(_: &Path) -> Result<Image, String> {
-    Ok(Image::default())
 }

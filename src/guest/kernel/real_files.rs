@@ -11,7 +11,7 @@ use std::path::Path;
 use super::content::{Content, PAGE_BYTES, ZEROS, split_at_units};
 use crate::guest::wire::Identity;
 
-pub(super) use system::*;
+pub(in crate::guest) use system::*;
 
 const BYTES_PER_CALL: u64 = 256 << 10;
 
@@ -207,6 +207,10 @@ mod system {
         ([file.dev(), file.ino()], file.mode())
     }
 
+    pub(in crate::guest) fn count_names(file: &Metadata) -> u64 {
+        file.nlink()
+    }
+
     pub(in crate::guest) fn set_mode(path: &Path, mode: u32) -> io::Result<()> {
         fs::set_permissions(path, PermissionsExt::from_mode(mode))
     }
@@ -240,6 +244,10 @@ mod system {
 
     pub(in crate::guest) fn identify(_: &Metadata) -> (Identity, u32) {
         ([0; 2], 0)
+    }
+
+    pub(in crate::guest) fn count_names(_: &Metadata) -> u64 {
+        1
     }
 
     pub(in crate::guest) fn set_mode(path: &Path, _: u32) -> io::Result<()> {

@@ -1,10 +1,11 @@
-//! Keeps the library and the carrier in files in memory, from which each program gets them.
+//! Keeps the libraries and the carrier in files in memory, from which each program gets them.
 
 /// These paths are valid in the children of this process.
 #[cfg_attr(not(native_runner), allow(dead_code))]
 pub(super) struct Embedded {
     pub(super) library: String,
     pub(super) carrier: String,
+    pub(super) draws: String,
 }
 
 #[cfg(native_runner)]
@@ -14,12 +15,14 @@ pub(super) fn find_embedded() -> Result<&'static Embedded, String> {
 
     const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/native.so"));
     const CARRIER: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/carrier"));
+    const DRAWS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/draws.so"));
     static PUBLISHED: OnceLock<io::Result<Embedded>> = OnceLock::new();
 
     let published = PUBLISHED.get_or_init(|| {
         Ok(Embedded {
             library: publish(LIBRARY)?,
             carrier: publish(CARRIER)?,
+            draws: publish(DRAWS)?,
         })
     });
     published

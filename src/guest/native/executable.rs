@@ -23,11 +23,19 @@ const LOADER_SYMBOL: &[u8] = b"_dl_debug_state\0";
 /// The newest version of a symbol that the library can need, which is that of `dlsym`.
 const VERSION_OF_GLIBC: &[u8] = b"GLIBC_2.34\0";
 
-/// The device, the inode, the size, and the time of the last change.
-type Version = (u64, u64, u64, [i64; 2]);
+/// Begins with the device, the inode, the size, and the time of the last change.
+type Version = (u64, u64, u64, [i64; 2], Mapper);
+
+/// Who maps a dynamic executable into its process.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::guest) enum Mapper {
+    Kernel,
+    /// On a host with its own root.
+    Library,
+}
 
 /// The error names the file and the remedy.
-pub(super) fn inspect_executable(path: &Path) -> Result<Image, String> {
+pub(super) fn inspect_executable(path: &Path, mapper: Mapper) -> Result<Image, String> {
     /// The tables of an interpreter or of a server in Go are long, and a sweep starts it thousands
     /// of times.
     static LARGE: Mutex<BTreeMap<Version, Image>> = Mutex::new(BTreeMap::new());
@@ -35,46 +43,52 @@ pub(super) fn inspect_executable(path: &Path) -> Result<Image, String> {
 
     let version = fs::metadata(path).ok().map(|file| {
         let changed = [file.ctime(), file.ctime_nsec()];
-        (file.dev(), file.ino(), file.size(), changed)
+        (file.dev(), file.ino(), file.size(), changed, mapper)
     });
     if let Some(image) = version.and_then(|version| lock().get(&version).cloned()) {
         return Ok(image);
     }
 
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let image = read_image(path).map_err(|problem| format!("`{name}` {problem}"))?;
+    let image = read_image(path, mapper).map_err(|problem| format!("`{name}` {problem}"))?;
 
-    if let Some(version) = version.filter(|(_, _, size, _)| *size >= MIN_LARGE_BYTES) {
+    if let Some(version) = version.filter(|(_, _, size, ..)| *size >= MIN_LARGE_BYTES) {
         lock().insert(version, image.clone());
     }
     Ok(image)
 }
 
 /// For a program that a process starts. A script and a missing file are left to the kernel.
-pub(in crate::guest) fn inspect_other_program(path: &Path) -> Result<Image, String> {
-    Inspection::report_start(path);
+pub(in crate::guest) fn inspect_other_program(
+    path: &Path,
+    mapper: Mapper,
+) -> Result<Image, String> {
+    if mapper == Mapper::Kernel {
+        Inspection::report_start(path);
+    }
 
     let head = File::open(path).ok();
     match head.and_then(|file| read_bytes(&file, 0, 4)) {
-        Some(head) if MAGIC.starts_with(&head) => inspect_executable(path),
+        Some(head) if MAGIC.starts_with(&head) => inspect_executable(path, mapper),
         _ => Ok(Image::default()),
     }
 }
 
-fn read_image(path: &Path) -> Result<Image, &'static str> {
+fn read_image(path: &Path, mapper: Mapper) -> Result<Image, &'static str> {
     const FOREIGN: &str = "is no executable for Linux on x86-64: build it on this machine";
 
     let elf = Elf::open(path).ok_or(FOREIGN)?;
     let first = elf.list_segments(PT_LOAD).next().ok_or(FOREIGN)?;
     let loader = read_segment(&elf, PT_INTERP);
 
-    if loader
-        .as_ref()
-        .is_some_and(|path| !contains(path, b"ld-linux"))
+    if mapper == Mapper::Kernel
+        && loader
+            .as_ref()
+            .is_some_and(|path| !contains(path, b"ld-linux"))
     {
         return Err(
-            "loads another C library than glibc, such as musl: link it statically, or start it \
-             through its loader",
+            "loads another C library than glibc, such as musl: link it statically, start it \
+             through its loader, or give its host an `image`",
         );
     }
 
@@ -96,11 +110,14 @@ fn read_image(path: &Path) -> Result<Image, &'static str> {
         headers: (first.address.wrapping_sub(first.offset))
             .wrapping_add(elf.find_offset_of_segments()),
         header_count: elf.segments.len() as u64,
+        loader: loader.map_or(Vec::new(), |path| {
+            path.into_iter().take_while(|byte| *byte != 0).collect()
+        }),
         segments: Vec::new(),
         hooks: go::find_hooks(&elf).unwrap_or_default(),
     };
 
-    if image.is_static {
+    if image.is_static || mapper == Mapper::Library {
         image.segments =
             list_loaded_segments(&elf).ok_or("is cut short or damaged: build it again")?;
     }

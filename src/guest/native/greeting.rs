@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 use super::super::file_stamps::Reading;
 use super::super::{End, GuestFailure, Output};
 use super::command::Invocation;
-use super::executable::inspect_other_program;
+use super::executable::{Mapper, inspect_other_program};
 
 /// A shell exits with these codes if it cannot execute or find a command.
 const CODES_OF_MISSING_COMMAND: [i32; 2] = [126, 127];
@@ -159,7 +159,7 @@ impl Greeting {
 
         // On a host, the library has asked before.
         if !self.is_on_host
-            && let Err(why) = inspect_other_program(path)
+            && let Err(why) = inspect_other_program(path, Mapper::Kernel)
         {
             let reason = format!("starts another program, but {why}");
             return Err(GuestFailure::Refused(reason));

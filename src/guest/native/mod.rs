@@ -3,6 +3,8 @@
 //! * `library/` is preloaded into the program, and speaks the lock-step protocol for it.
 //! * `embedded` offers that library and its `carrier` to the loader, and `greeting` makes sure that it runs.
 //! * `command` finds the executable. `executable` says how to start it, with the help of `elf` and `go`.
+//! * `container` does the work of `command` on a host with an image. Some of its programs can load only the
+//!   small library `draws`.
 //! * `spins` sends a thread into the library if it waits in a loop without any call.
 //!
 //! The library traps all system calls instead of replacing functions, so that no call inside the C
@@ -15,6 +17,7 @@
 //! at real times.
 
 mod command;
+mod container;
 mod elf;
 mod embedded;
 mod executable;
@@ -23,7 +26,8 @@ mod greeting;
 mod spins;
 
 use std::cell::RefCell;
-use std::ffi::OsStr;
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
@@ -32,12 +36,14 @@ use std::process::Command;
 use std::rc::Rc;
 
 use command::Invocation;
+use container::Root;
 use embedded::Embedded;
-pub(super) use executable::inspect_other_program;
+pub(super) use executable::{Mapper, inspect_other_program};
 pub(super) use greeting::{Greeting, ParentReport};
 pub(super) use spins::SpinWatch;
 
 use super::child::{Launch, LaunchKind};
+use super::images::Container;
 use super::interpreter::{find_command, read_variable};
 use super::kernel::{DATA, Kernel, KernelLink, SdkOutput, TEMPORARY, find_ip_address};
 use super::servers::{CommandLine, HostSettings, name_in_program_folder};
@@ -90,6 +96,7 @@ pub(super) fn plan_launch(
         cpus: program.cpus,
         has_preemption: program.preemption,
         is_on_host: false,
+        has_root: false,
         has_neighbours: false,
         has_input: true,
         lists_calls: Inspection::find_current().lists_calls,
@@ -98,7 +105,14 @@ pub(super) fn plan_launch(
         address: 0,
         monotonic_offset: UPTIME_OF_NODE.as_ns(),
     };
-    complete_launch(&command, embedded, settings, path.parent(), link)
+    let setup = create_setup(&command, settings, path.parent(), &link)?;
+    Ok(complete_launch(
+        &command,
+        embedded,
+        &setup,
+        list_variables_of_machine(),
+        link,
+    ))
 }
 
 pub(super) fn plan_launch_on_host(
@@ -108,6 +122,56 @@ pub(super) fn plan_launch_on_host(
     link: KernelLink,
 ) -> Result<Launch, String> {
     let embedded = embedded::find_embedded()?;
+    let container = link.kernel.borrow().find_container();
+
+    let settings = Settings {
+        cpus: config.cpus,
+        has_preemption: config.preemption,
+        is_on_host: true,
+        has_root: container.is_some(),
+        has_neighbours: host.name.as_node().is_some() && config.processes.len() > 1,
+        has_input: host.name.as_node().is_none(),
+        lists_calls: Inspection::find_current().lists_calls,
+        is_parent: false,
+        host_name: encode_name(&config.services.list_names(host.name)[0]),
+        address: find_ip_address(host.name).to_bits(),
+        monotonic_offset: host.monotonic_offset,
+    };
+
+    let start = match container {
+        Some(container) => {
+            plan_start_in_container(&container, (config, line), (host, settings), &link)?
+        }
+        None => plan_start((config, line), settings, &link)?,
+    };
+
+    let mut launch = complete_launch(
+        &start.command,
+        embedded,
+        &start.setup,
+        start.variables,
+        link,
+    );
+    launch.command.current_dir(start.working_folder);
+    Ok(launch)
+}
+
+/// What differs between hosts with and without an image.
+struct Start {
+    command: Invocation,
+    setup: Setup,
+    variables: Variables,
+    /// The real path.
+    working_folder: PathBuf,
+}
+
+type Variables = BTreeMap<String, OsString>;
+
+fn plan_start(
+    (config, line): (&ServerConfig, &CommandLine),
+    settings: Settings,
+    link: &KernelLink,
+) -> Result<Start, String> {
     let working_folder = link.kernel.borrow().real_folder().join(DATA);
     let anchor = line
         .anchor
@@ -121,51 +185,83 @@ pub(super) fn plan_launch_on_host(
         .arguments
         .extend(line.arguments.iter().map(Into::into));
 
-    let settings = Settings {
-        cpus: config.cpus,
-        has_preemption: config.preemption,
-        is_on_host: true,
-        has_neighbours: host.name.as_node().is_some() && config.processes.len() > 1,
-        has_input: host.name.as_node().is_none(),
-        lists_calls: Inspection::find_current().lists_calls,
-        is_parent: false,
-        host_name: encode_name(&config.services.list_names(host.name)[0]),
-        address: find_ip_address(host.name).to_bits(),
-        monotonic_offset: host.monotonic_offset,
-    };
-    let mut launch = complete_launch(&command, embedded, settings, program_folder, link)?;
-
-    launch.command.current_dir(working_folder);
-
     // Python would try to write its caches beside its modules.
-    launch.command.env("PYTHONDONTWRITEBYTECODE", "1");
-    // Idle threads of .NET would spin for a time that no clock of the simulation sees.
-    (launch.command).env("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0");
-    launch.command.envs(SdkOutput::list_variables());
+    let mut variables = list_variables_of_machine();
+    variables.insert("PYTHONDONTWRITEBYTECODE".to_owned(), "1".into());
+    add_variables_of_host(config, line, &mut variables);
 
-    // Without `multi` in the real `/etc/host.conf`, a name would have only its first address.
-    if !config.services.is_empty() {
-        launch.command.env("RESOLV_MULTI", "on");
-    }
-
-    let variables = config.environment.iter().chain(&line.variables);
-    for (name, value) in variables.filter_map(|entry| read_variable(entry)) {
-        set_variable(&mut launch.command, name, &value);
-    }
-    Ok(launch)
+    Ok(Start {
+        setup: create_setup(&command, settings, program_folder, link)?,
+        command,
+        variables,
+        working_folder,
+    })
 }
 
-/// The carrier must load the library and the C library of this machine, whatever the program loads.
-fn set_variable(carrier: &mut Command, name: &str, value: &OsStr) {
-    let Some(rest) = name.strip_prefix(LOADER_PREFIX) else {
-        carrier.env(name, value);
-        return;
-    };
+fn plan_start_in_container(
+    container: &Container,
+    (config, line): (&ServerConfig, &CommandLine),
+    (host, settings): (HostSettings, Settings),
+    link: &KernelLink,
+) -> Result<Start, String> {
+    let kernel = &*link.kernel.borrow();
+    let root = Root { kernel, container };
 
-    if INHERITED_VARIABLES.contains(&name) {
-        carrier.env_remove(name);
+    let host_name = &config.services.list_names(host.name)[0];
+    let (mut own, working_folder, mut variables) = root.prepare(host_name)?;
+    own.is_init = link.program == 0 && !config.processes.is_empty();
+    add_variables_of_host(config, line, &mut variables);
+
+    let command = root.compose_command(line, &variables["PATH"])?;
+    let mut setup = create_setup(&command, settings, None, link)?;
+    setup.loader = root.find_loader(&setup.image)?;
+    setup.root = Some(own);
+
+    Ok(Start {
+        command,
+        setup,
+        variables,
+        working_folder,
+    })
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the user's variables locate the program's files"
+)]
+fn list_variables_of_machine() -> Variables {
+    let mut variables = Variables::new();
+
+    for name in INHERITED_VARIABLES {
+        variables.extend(std::env::var_os(name).map(|value| (name.to_owned(), value)));
     }
-    carrier.env(format!("{HIDDEN_LOADER_PREFIX}{rest}"), value);
+    variables.extend(FIXED_VARIABLES.map(|(name, value)| (name.to_owned(), value.into())));
+    variables.insert(
+        "TMPDIR".to_owned(),
+        Path::new(OWN_FOLDER).join(TEMPORARY).into(),
+    );
+    variables
+}
+
+fn add_variables_of_host(config: &ServerConfig, line: &CommandLine, variables: &mut Variables) {
+    let mut set = |name: &str, value: OsString| variables.insert(name.to_owned(), value);
+
+    // Idle threads of .NET would spin for a time that no clock of the simulation sees.
+    set("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0".into());
+
+    for (name, value) in SdkOutput::list_variables() {
+        set(name, value.into());
+    }
+
+    // Without `multi` in `/etc/host.conf`, a name would have only its first address.
+    if !config.services.is_empty() {
+        set("RESOLV_MULTI", "on".into());
+    }
+
+    let entries = config.environment.iter().chain(&line.variables);
+    for (name, value) in entries.filter_map(|entry| read_variable(entry)) {
+        set(name, value);
+    }
 }
 
 /// Returns the real path of a command, and the path that the program sees.
@@ -196,49 +292,58 @@ fn locate_program(
     Ok((path, name.to_owned()))
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the user's variables locate the program's files"
-)]
+fn create_setup(
+    invocation: &Invocation,
+    settings: Settings,
+    program_folder: Option<&Path>,
+    link: &KernelLink,
+) -> Result<Setup, String> {
+    let kernel = link.kernel.borrow();
+    let own_folder = kernel.real_folder();
+    let convert = |path: &Path| path.as_os_str().as_bytes().to_vec();
+
+    Ok(Setup {
+        settings,
+        program_folder: convert(program_folder.unwrap_or(own_folder)),
+        own_folder: convert(own_folder),
+        executable: convert(&invocation.executable),
+        image: executable::inspect_executable(&invocation.executable, kernel.find_mapper())?,
+        loader: None,
+        draws_file: embedded::find_embedded()?.draws.clone().into(),
+        reads_all_files: has_foreign_files(&invocation.executable, program_folder),
+        root: None,
+    })
+}
+
 fn complete_launch(
     invocation: &Invocation,
     embedded: &Embedded,
-    settings: Settings,
-    program_folder: Option<&Path>,
+    setup: &Setup,
+    variables: Variables,
     link: KernelLink,
-) -> Result<Launch, String> {
-    let image = executable::inspect_executable(&invocation.executable)?;
-
+) -> Launch {
     let mut command = Command::new(&embedded.carrier);
     command.arg0(&invocation.arguments[0]);
     command.args(&invocation.arguments[1..]);
 
+    // The carrier must load the library and the C library of this machine, whatever the program loads.
     command.env_clear();
-    for name in INHERITED_VARIABLES {
-        command.envs(std::env::var_os(name).map(|value| (name, value)));
-    }
-    command.envs(FIXED_VARIABLES);
-    command.env("TMPDIR", Path::new(OWN_FOLDER).join(TEMPORARY));
     command.env("LD_PRELOAD", &embedded.library);
 
-    let own_folder = link.kernel.borrow().real_folder().to_owned();
-    let convert = |path: &Path| path.as_os_str().as_bytes().to_vec();
-    let setup = Setup {
-        settings,
-        program_folder: convert(program_folder.unwrap_or(&own_folder)),
-        own_folder: convert(&own_folder),
-        executable: convert(&invocation.executable),
-        image,
-        reads_all_files: has_foreign_files(&invocation.executable, program_folder),
-    };
+    for (name, value) in variables {
+        match name.strip_prefix(LOADER_PREFIX) {
+            Some(rest) => command.env(format!("{HIDDEN_LOADER_PREFIX}{rest}"), value),
+            None => command.env(name, value),
+        };
+    }
 
     let mut preamble = Vec::new();
-    wire::append_line(wire::SETUP, &setup, &mut preamble);
-    Ok(Launch {
-        kind: LaunchKind::Native(Greeting::new(invocation, settings.is_on_host), link),
+    wire::append_line(wire::SETUP, setup, &mut preamble);
+    Launch {
+        kind: LaunchKind::Native(Greeting::new(invocation, setup.settings.is_on_host), link),
         command,
         preamble: preamble.into(),
-    })
+    }
 }
 
 /// True if a file that the program needs may lie in a folder of a user other than `root`.

@@ -127,7 +127,7 @@ macro_rules! with_system_calls {
                 simulated(status::getdents64(folder, buffer));
             79 getcwd(buffer: Bytes) simulated(paths::getcwd(buffer));
             80 chdir(path: Path) simulated(paths::chdir(&path));
-            81 fchdir(folder: Descriptor) simulated(paths::fchdir(call));
+            81 fchdir(folder: Descriptor) simulated(paths::fchdir(call, folder));
 
             // Attributes of files.
             4 stat(path: Path, status: Pointer<FileStatus>)
@@ -341,7 +341,7 @@ macro_rules! with_system_calls {
             247 waitid(kind: i32, id: i32, child: Pointer<SignalInformation>, options: i32, usage: Pointer<Usage>)
                 simulated(children::waitid(kind, id, child, options, usage));
             39 getpid() simulated(groups::read_member(0, |member| member.id));
-            110 getppid() simulated(groups::read_member(0, |member| member.parent.max(1)));
+            110 getppid() simulated(groups::read_member(0, Member::find_visible_parent));
             111 getpgrp() simulated(groups::read_member(0, |member| member.group));
             121 getpgid(process: i32)
                 simulated(groups::read_member(process, |member| member.group));
@@ -349,7 +349,8 @@ macro_rules! with_system_calls {
                 simulated(groups::read_member(process, |member| member.session));
             109 setpgid(process: i32, group: i32) simulated(groups::setpgid(process, group));
             112 setsid() simulated(groups::setsid());
-            157 prctl(option: i32, argument: Word) simulated(host::prctl(call, option, argument));
+            157 prctl(option: i32, argument: Word, second: Word)
+                simulated(host::prctl(call, option, [argument, second]));
 
             // Memory.
             12 brk(end: usize) forwarded;
@@ -382,28 +383,30 @@ macro_rules! with_system_calls {
             237 mbind() fails(NOSYS);
 
             // The user.
-            102 getuid() simulated(user::read_id(call));
-            107 geteuid() simulated(user::read_id(call));
-            104 getgid() simulated(user::read_id(call));
-            108 getegid() simulated(user::read_id(call));
+            102 getuid() simulated(user::read_id(call, User, |ids| ids.real));
+            107 geteuid() simulated(user::read_id(call, User, |ids| ids.effective));
+            104 getgid() simulated(user::read_id(call, Group, |ids| ids.real));
+            108 getegid() simulated(user::read_id(call, Group, |ids| ids.effective));
             118 getresuid(real: Pointer<u32>, effective: Pointer<u32>, saved: Pointer<u32>)
-                simulated(user::read_ids(call, [real, effective, saved]));
+                simulated(user::read_ids(call, User, [real, effective, saved]));
             120 getresgid(real: Pointer<u32>, effective: Pointer<u32>, saved: Pointer<u32>)
-                simulated(user::read_ids(call, [real, effective, saved]));
-            115 getgroups(size: i32, first: Pointer<u32>)
-                simulated(user::getgroups(call, size, first));
-            125 capget(header: Pointer<u32>, sets: Pointer<[u32; 3]>)
-                simulated(user::capget(call, sets));
-            105 setuid(user: i32) simulated(user::change_ids(&[user]));
-            106 setgid(group: i32) simulated(user::change_ids(&[group]));
-            113 setreuid(real: i32, effective: i32) simulated(user::change_ids(&[real, effective]));
-            114 setregid(real: i32, effective: i32) simulated(user::change_ids(&[real, effective]));
+                simulated(user::read_ids(call, Group, [real, effective, saved]));
+            115 getgroups(groups: GroupList) simulated(user::getgroups(call, groups));
+            125 capget(header: Pointer<[u32; 2]>, sets: Pointer<[[u32; 3]; 2]>)
+                simulated(user::capget(call, header, sets));
+            105 setuid(user: i32) simulated(user::change_ids(User, IdChange::One(user)));
+            106 setgid(group: i32) simulated(user::change_ids(Group, IdChange::One(group)));
+            113 setreuid(real: i32, effective: i32)
+                simulated(user::change_ids(User, IdChange::Two([real, effective])));
+            114 setregid(real: i32, effective: i32)
+                simulated(user::change_ids(Group, IdChange::Two([real, effective])));
             117 setresuid(real: i32, effective: i32, saved: i32)
-                simulated(user::change_ids(&[real, effective, saved]));
+                simulated(user::change_ids(User, IdChange::Three([real, effective, saved])));
             119 setresgid(real: i32, effective: i32, saved: i32)
-                simulated(user::change_ids(&[real, effective, saved]));
-            116 setgroups(size: i32, groups: Word) simulated(user::setgroups());
-            126 capset() fails(PERM);
+                simulated(user::change_ids(Group, IdChange::Three([real, effective, saved])));
+            116 setgroups(groups: GroupList) simulated(user::setgroups(groups));
+            126 capset(header: Pointer<[u32; 2]>, sets: Pointer<[[u32; 3]; 2]>)
+                simulated(user::capset(header, sets));
 
             // The machine.
             318 getrandom(buffer: Bytes, flags: u32) simulated(host::getrandom(buffer, flags));

@@ -25,10 +25,19 @@ declare_structs! {
         /// The address of the table of segments.
         headers: u64,
         header_count: u64,
-        /// Only a static executable has some.
+        /// The path of the loader of a dynamic executable.
+        loader: Vec<u8>,
+        /// Only an executable that the library maps has some.
         segments: Vec<Segment>,
         /// Only a program in Go has some.
         hooks: Vec<Hook>,
+    }
+
+    /// The `ld.so` of an image, which the library maps beside the program.
+    struct Loader {
+        /// The real path.
+        path: Vec<u8>,
+        image: Image,
     }
 
     struct Segment {

@@ -41,6 +41,7 @@ pub(crate) const AT_EMPTY_PATH: usize = 0x1000;
 pub(crate) const AT_STATX_SYNC_TYPE: usize = 0x6000;
 pub(crate) const RENAME_EXCHANGE: usize = 2;
 pub(crate) const X_OK: u32 = 1;
+pub(crate) const W_OK: u32 = 2;
 pub(crate) const NAME_MAX: u64 = 255;
 pub(crate) const PATH_MAX: usize = 4_096;
 
@@ -52,11 +53,17 @@ pub(crate) const S_IFDIR: u32 = 0o040_000;
 pub(crate) const S_IFREG: u32 = 0o100_000;
 pub(crate) const S_IFLNK: u32 = 0o120_000;
 pub(crate) const S_IFSOCK: u32 = 0o140_000;
+pub(crate) const S_ISUID: u32 = 0o4_000;
+pub(crate) const S_ISGID: u32 = 0o2_000;
 pub(crate) const S_IRWXU: u32 = 0o700;
 pub(crate) const S_IRUSR: u32 = 0o400;
 pub(crate) const S_IWUSR: u32 = 0o200;
+pub(crate) const S_IXUSR: u32 = 0o100;
+pub(crate) const S_IXGRP: u32 = 0o010;
 pub(crate) const ACCESSPERMS: u32 = 0o777;
+pub(crate) const ALLPERMS: u32 = 0o7_777;
 pub(crate) const DT_DIR: u8 = 4;
+pub(crate) const DT_LNK: u8 = 10;
 
 // Attributes of files and of file systems (`man 2 statx`, `utimensat`, `statfs`).
 /// Lacks the time of the creation.
@@ -443,14 +450,22 @@ pub(crate) const P_PGID: i32 = 2;
 
 // Settings of a process (`man 2 prctl`, `arch_prctl`, `personality`, `capget`).
 pub(crate) const PR_SET_PDEATHSIG: i32 = 1;
+pub(crate) const PR_GET_KEEPCAPS: i32 = 7;
+pub(crate) const PR_SET_KEEPCAPS: i32 = 8;
 pub(crate) const PR_SET_NAME: i32 = 15;
 pub(crate) const PR_GET_NAME: i32 = 16;
 pub(crate) const PR_SET_SECCOMP: i32 = 22;
+pub(crate) const PR_CAPBSET_READ: i32 = 23;
 pub(crate) const PR_CAPBSET_DROP: i32 = 24;
 pub(crate) const PR_SET_TSC: i32 = 26;
 pub(crate) const PR_SET_CHILD_SUBREAPER: i32 = 36;
 pub(crate) const PR_SET_NO_NEW_PRIVS: i32 = 38;
+pub(crate) const PR_CAP_AMBIENT: i32 = 47;
 pub(crate) const PR_SET_SYSCALL_USER_DISPATCH: i32 = 59;
+pub(crate) const PR_CAP_AMBIENT_IS_SET: usize = 1;
+pub(crate) const PR_CAP_AMBIENT_RAISE: usize = 2;
+pub(crate) const PR_CAP_AMBIENT_LOWER: usize = 3;
+pub(crate) const PR_CAP_AMBIENT_CLEAR_ALL: usize = 4;
 pub(crate) const PR_TSC_ENABLE: usize = 1;
 pub(crate) const PR_TSC_SIGSEGV: usize = 2;
 pub(crate) const PR_SYS_DISPATCH_ON: usize = 1;
@@ -459,7 +474,13 @@ pub(crate) const ARCH_SET_FS: i32 = 0x1002;
 pub(crate) const ARCH_GET_FS: i32 = 0x1003;
 pub(crate) const ADDR_NO_RANDOMIZE: u32 = 0x0004_0000;
 pub(crate) const _LINUX_CAPABILITY_VERSION_3: u32 = 0x2008_0522;
+pub(crate) const CAP_CHOWN: usize = 0;
 pub(crate) const CAP_DAC_READ_SEARCH: usize = 2;
+pub(crate) const CAP_FOWNER: usize = 3;
+pub(crate) const CAP_SETGID: usize = 6;
+pub(crate) const CAP_SETUID: usize = 7;
+pub(crate) const CAP_SETPCAP: usize = 8;
+pub(crate) const CAP_LAST_CAP: usize = 40;
 
 // Resources (`man 2 getrlimit`, `getrusage`, `sched_setscheduler`).
 pub(crate) const RLIMIT_FSIZE: usize = 1;

@@ -6,7 +6,7 @@
 //! * `calls` declares each system call, and `errno` has their errors. `linux` has all other constants of
 //!   Linux.
 //! * `interfaces` lists the network interfaces of a host.
-//! * `image` describes an executable.
+//! * `image` describes an executable, and `root` the files of a host that has its own root.
 #![allow(dead_code, reason = "the library and the simulator each use a part")]
 
 extern crate alloc;
@@ -19,6 +19,7 @@ pub(crate) mod interfaces;
 pub(crate) mod linux;
 mod replies;
 pub(crate) mod requests;
+pub(crate) mod root;
 
 use alloc::vec::Vec;
 
@@ -128,6 +129,8 @@ declare_structs! {
         has_preemption: bool,
         /// True on a simulated host, which has a network and a disk.
         is_on_host: bool,
+        /// True if the host has its own root.
+        has_root: bool,
         /// True if the host runs further programs.
         has_neighbours: bool,
         /// False for a server, which gets no messages on stdin.
@@ -151,8 +154,42 @@ declare_structs! {
         /// The real path of the first program.
         executable: Vec<u8>,
         image: image::Image,
+        /// Only a dynamic executable on a host with its own root has one.
+        loader: Option<image::Loader>,
+        /// The path under which the process finds the library of `draws.rs`.
+        draws_file: Vec<u8>,
         /// True if `root` may need its right to read the files of other users.
         reads_all_files: bool,
+        root: Option<root::RootSetup>,
+    }
+
+    /// The ids of a process, either of its user or of its group.
+    #[derive(Copy)]
+    struct Ids {
+        real: u32,
+        effective: u32,
+        saved: u32,
+    }
+
+    /// `man 7 credentials`. Each set of capabilities has a bit for each one.
+    struct Credentials {
+        users: Ids,
+        groups: Ids,
+        further_groups: Vec<u32>,
+        effective: u64,
+        permitted: u64,
+        inheritable: u64,
+        bounding: u64,
+        ambient: u64,
+        keeps_capabilities: bool,
+    }
+
+    /// On a host with its own root, the real file has none of these.
+    #[derive(Copy)]
+    struct Attributes {
+        mode: u32,
+        user: u32,
+        group: u32,
     }
 
     /// An IPv4 address with a port. In both, 0 means any.
@@ -199,6 +236,7 @@ declare_structs! {
         accessed: u64,
         modified: u64,
         changed: u64,
+        attributes: Option<Attributes>,
     }
 
     #[derive(Copy)]
@@ -206,6 +244,8 @@ declare_structs! {
         id: u32,
         group: u32,
         real_id: u32,
+        /// The effective user and group.
+        owner: (u32, u32),
     }
 
     /// The fields of `siginfo_t` that a simulated signal has.
@@ -303,6 +343,38 @@ declare_structs! {
         /// The events that a queue of `inotify` on the host can get. 0 until the host has a queue.
         watched_events: u32,
     }
+}
+
+impl Ids {
+    pub(crate) fn of(id: u32) -> Self {
+        Ids {
+            real: id,
+            effective: id,
+            saved: id,
+        }
+    }
+}
+
+impl Credentials {
+    /// The result has no capability.
+    pub(crate) fn of(user: u32, group: u32) -> Self {
+        Credentials {
+            users: Ids::of(user),
+            groups: Ids::of(group),
+            further_groups: [group].into(),
+            ..Credentials::default()
+        }
+    }
+}
+
+/// Returns the real mode of a file whose [`Attributes`] have `mode`. All simulated users are one real
+/// user, and `root` can read and write each file.
+pub(crate) fn keep_real_access(mode: u32) -> u32 {
+    use linux::{ACCESSPERMS, S_IFDIR, S_IFMT, S_IRUSR, S_IWUSR, S_IXUSR};
+    const FOR_ANYONE: u32 = 0o111;
+
+    let is_executable = mode & S_IFMT == S_IFDIR || mode & FOR_ANYONE != 0;
+    mode & (S_IFMT | ACCESSPERMS) | S_IRUSR | S_IWUSR | if is_executable { S_IXUSR } else { 0 }
 }
 
 /// The offsets of the start and the end of a part of a file.

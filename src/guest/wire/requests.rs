@@ -4,8 +4,9 @@ use super::alloc::vec::Vec;
 use super::encoding::declare_enum;
 use super::replies::{ReplyTo, TypedRequest, declare_requests};
 use super::{
-    Accepted, Arrival, DiskSpace, Entry, Field, FileDescription, Identity, InspectedExecutable,
-    Neighbour, Protocol, QueuedBytes, SharedSegment, Signal, Slot, SocketAddress, SocketId, Span,
+    Accepted, Arrival, Attributes, DiskSpace, Entry, Field, FileDescription, Identity, Inode,
+    InspectedExecutable, Neighbour, Protocol, QueuedBytes, SharedSegment, Signal, Slot,
+    SocketAddress, SocketId, Span,
 };
 
 declare_enum! {
@@ -79,8 +80,12 @@ declare_requests! {
         Describe { file: Identity, is_regular: bool } -> FileDescription,
         /// Returns the device of the file, or 0 for a node without a disk.
         CheckWritable { file: Identity, needs_space: bool } -> u64,
-        /// The entries have changed in one step.
-        Link { entries: Vec<Entry>, is_new_file: bool } -> (),
+        /// `path` is the real one of a file of the image or of a bind mount.
+        DescribeShared { path: Vec<u8> } -> Inode,
+        /// Replaces each stub on the way to this absolute path by a copy.
+        Unshare { name: Vec<u8> } -> (),
+        /// The entries have changed in one step. The `attributes` are those of a new file.
+        Link { entries: Vec<Entry>, is_new_file: bool, attributes: Option<Attributes> } -> (),
         /// Precedes the real write. Returns the number of bytes that fit on the disk.
         Write { file: Identity, offset: u64, bytes: Vec<u8>, is_direct: bool } -> usize,
         Resize { file: Identity, size: u64 } -> (),
@@ -91,7 +96,7 @@ declare_requests! {
         /// The process has closed a descriptor through which it had emptied the file.
         CloseEmptied { file: Identity } -> (),
         /// The permissions or the times have changed. The times are those of access and modification.
-        ChangeInode { file: Identity, times: [u64; 2] } -> (),
+        ChangeInode { file: Identity, times: [u64; 2], attributes: Option<Attributes> } -> (),
         /// The process can write to these files through memory, and to no others.
         KeepMappings { files: Vec<Identity> } -> (),
         /// A call is about to change this part of a mapped file, after all changes through memory.

@@ -423,5 +423,9 @@ impl Deployment {
 
 /// A failure of the real file system says nothing about the servers.
 pub(super) fn refuse_after(error: &io::Error) -> GuestFailure {
-    GuestFailure::CannotStart(format!("its real folder cannot be written: {error}"))
+    GuestFailure::CannotStart(match error.kind() {
+        // The settings of a container do not fit its image.
+        io::ErrorKind::InvalidData => error.to_string(),
+        _ => format!("its real folder cannot be written: {error}"),
+    })
 }

@@ -9,10 +9,14 @@ use minijinja::{Environment, ErrorKind, UndefinedBehavior, Value, context};
 
 use crate::base::NodeId;
 use crate::base::keys::{KeyProblem, quote_input};
-use crate::guest::{CommandLine, ServerConfig, find_ip_address, name_in_program_folder};
+use crate::guest::{
+    CommandLine, ServerConfig, TreeKind, check_target_of_mount, find_ip_address,
+    name_in_program_folder, open_tree,
+};
 
 /// Only the `commands` have the last one.
 pub(super) const VARIABLES: [&str; 6] = ["name", "address", "id", "hosts", "bin", "peer"];
+const OF_IMAGE: [&str; 3] = ["entrypoint", "command", "healthcheck"];
 /// Ends a template with an absurd loop.
 const MAX_STEPS: u64 = 1_000_000;
 /// No shell reads a command, so these words would reach the program as arguments.
@@ -99,6 +103,21 @@ impl<'a> Templates<'a> {
             let (folder, _) = bin.rsplit_once('/').unwrap_or_default();
             values.insert("bin_folder", folder.into());
             values.insert("bin", bin.into());
+        }
+
+        if let Some(image) = config
+            .image
+            .as_ref()
+            .and_then(|file| open_tree(TreeKind::Image, &file.path).ok())
+        {
+            let own = &image.config;
+            values.insert("entrypoint", join_words(&own.entrypoint).into());
+            values.insert("command", join_words(&own.command).into());
+
+            let healthcheck = own.list_words_of_healthcheck();
+            if !healthcheck.is_empty() {
+                values.insert("healthcheck", join_words(&healthcheck).into());
+            }
         }
 
         // A scenario may have had its own `bin_folder` first.
@@ -233,9 +252,20 @@ fn list_facts_of_host(config: &ServerConfig, node: NodeId) -> [(&'static str, Va
     ]
 }
 
+/// A command has the words again. No argument can have a zero byte.
+fn join_words(words: &[String]) -> String {
+    shlex::try_join(words.iter().map(String::as_str)).unwrap_or_default()
+}
+
 fn check_path(path: &str, config: &ServerConfig) -> Result<(), String> {
     let is_plain = |name: &str| !["", ".", ".."].contains(&name) && !name.contains('\0');
-    if !path.split('/').all(is_plain) {
+
+    if config.image.is_some() && path.starts_with('/') {
+        check_target_of_mount(path)?;
+        if let Some(memory) = config.mounts.find_memory_around(path) {
+            return Err(format!("each start empties {}", quote_input(memory)));
+        }
+    } else if !path.split('/').all(is_plain) {
         let message = "expected a path within the working folder, such as `conf/server.conf`";
         return Err(message.to_owned());
     }
@@ -298,11 +328,21 @@ fn render(source: &str, values: &Value, config: &ServerConfig) -> Result<String,
             Some(name) if name == "bin" || name == "bin_folder" => {
                 format!("`{{{{ {name} }}}}` needs the key `bin`")
             }
+            Some(name) if name == "healthcheck" && config.image.is_some() => {
+                "the image has no `HEALTHCHECK`: write a command in place of `{{ healthcheck }}`"
+                    .to_owned()
+            }
+            Some(name) if OF_IMAGE.contains(&name.as_str()) => {
+                format!("`{{{{ {name} }}}}` needs the key `image`")
+            }
             Some(name) if name == "peer" => "only the `commands` have `peer`".to_owned(),
             Some(name) => {
                 let mut known = VARIABLES[..VARIABLES.len() - 1].to_vec();
                 if !config.services.is_empty() {
                     known.extend(["service", "services"]);
+                }
+                if config.image.is_some() {
+                    known.extend(OF_IMAGE);
                 }
                 known.extend(config.variables.0.iter().map(|(own, _)| *own));
                 let (name, known) = (quote_input(&name), known.join("`, `"));

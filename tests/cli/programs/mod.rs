@@ -6,11 +6,13 @@
 mod assertions;
 mod client_starts;
 mod commands;
+mod compose;
 mod crash_tests;
 mod editions;
 mod erasures;
 mod explanations;
 mod failures;
+mod images;
 mod life_cycle;
 mod limits;
 mod linux;

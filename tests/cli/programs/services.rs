@@ -322,7 +322,7 @@ fn mistakes_point_to_their_line() {
         ("services.db.process = ['a']", "did you mean `processes`?"),
         (
             "services.db.hosts = 0",
-            "expected a whole number from 1 to 1000",
+            "expected a whole number from 1 to 200",
         ),
         ("services.db.replicas = 2", "did you mean `hosts`?"),
         (

@@ -18,8 +18,8 @@ use crate::guest::scratch::remove_folder;
 use crate::guest::wire::linux::{S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IRWXU};
 pub(super) use spared::SparedFiles;
 
-/// The mode and the content of real files, by their paths within the folder of their host.
-pub(in crate::guest) struct CleanFiles(BTreeMap<PathBuf, (u32, Content)>);
+/// The mode, the content and the target of real files, by their paths within the folder of their host.
+pub(in crate::guest) struct CleanFiles(BTreeMap<PathBuf, (u32, Content, Vec<u8>)>);
 
 impl Disk {
     /// Replaces the real files by those that have survived. No program may run.
@@ -54,8 +54,7 @@ impl Disk {
         let unchanged = BTreeSet::from_iter(unchanged.map(|(path, _)| path.as_path()));
 
         let mut kept = BTreeSet::new();
-        for id in &self.roots {
-            let root = folder.path().join(&self.files.files[id].path);
+        for (root, _) in self.list_roots(folder.path()) {
             set_mode(&root, MODE_OF_FOLDER)?;
             remove_changed_files(&root, &unchanged, &mut kept)?;
         }
@@ -71,7 +70,7 @@ impl Disk {
             let file = &self.files.files[&id];
             let is_clean =
                 is_reusable(file) && file.links == 1 && !self.changed_inodes.contains(&id);
-            is_clean.then(|| (path, (file.mode, file.stored.clone())))
+            is_clean.then(|| (path, (file.mode, file.stored.clone(), file.link.clone())))
         });
 
         CleanFiles(clean.collect())
@@ -92,19 +91,21 @@ impl Disk {
                 .ok()
                 .and_then(|path| clean.get(path));
 
-            known.is_some_and(|(mode, content)| {
-                *mode == file.mode && file.links == 1 && content.shares_all_pages(&file.stored)
+            known.is_some_and(|(mode, content, link)| {
+                *mode == file.mode
+                    && *link == file.link
+                    && file.links == 1
+                    && content.shares_all_pages(&file.stored)
             })
         };
         let unchanged =
             BTreeSet::from_iter(paths.iter().filter(is_unchanged).map(|(path, _)| &**path));
 
         let mut kept = BTreeSet::new();
-        for id in &self.roots {
-            let root = folder.path().join(&self.files.files[id].path);
+        for (root, id) in self.list_roots(folder.path()) {
             set_mode(&root, MODE_OF_FOLDER)?;
             remove_changed_files(&root, &unchanged, &mut kept)?;
-            folder.replace(&root, *id)?;
+            folder.replace(&root, id)?;
         }
 
         for (path, id) in paths.iter().filter(|(path, _)| kept.contains(path)) {
@@ -125,7 +126,7 @@ impl Disk {
 
         for (path, id) in paths {
             let relative = path.strip_prefix(folder.path()).unwrap_or(path);
-            self.files.get(*id).path = relative.to_string_lossy().into_owned();
+            self.files.get(*id).path = self.show_path(relative);
 
             if kept.contains(path) {
                 existing.insert(*id, path);
@@ -165,6 +166,7 @@ fn is_reusable(file: &File) -> bool {
     match file.mode & S_IFMT {
         S_IFREG => file.unsynced.is_empty() && file.failed.is_empty(),
         S_IFDIR => file.mode & S_IRWXU == S_IRWXU,
+        S_IFLNK => true,
         _ => false,
     }
 }

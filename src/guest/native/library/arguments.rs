@@ -129,6 +129,10 @@ declare_arguments! {
         Ok(Buffer::new(address, convert_count(count)?))
     }
 
+    GroupList(count: Int, address: Hexadecimal) -> Buffer<'a, u32> {
+        Ok(Buffer::new(address, convert_count(count)?))
+    }
+
     /// A list of `struct iovec`.
     Vectors(address: Hexadecimal, count: Int) -> Buffers<'a> {
         structures::read_vectors(address, convert_count(count)?)
@@ -164,20 +168,20 @@ declare_arguments! {
     /// A list of texts that ends with a null pointer.
     Texts(address: Hexadecimal) -> Vec<&'a CStr> { pointer::read_texts(address) }
 
-    Path(path: Text) -> Place { Ok(Place::locate(AT_FDCWD, pointer::read_text(path)?.to_bytes())) }
+    Path(path: Text) -> Place { Place::locate(AT_FDCWD, pointer::read_text(path)?.to_bytes()) }
 
     /// A folder, and a path that can start there.
     PathAt(folder: Int, path: Text) -> Place {
-        Ok(Place::locate(check_access(folder as i32)?, pointer::read_text(path)?.to_bytes()))
+        Place::locate(check_access(folder as i32)?, pointer::read_text(path)?.to_bytes())
     }
 
     /// As `PathAt`, but a null path means the descriptor itself.
     PathOrFile(folder: Int, path: Text) -> Place {
         let folder = check_access(folder as i32)?;
-        Ok(match pointer::read_text(path) {
+        match pointer::read_text(path) {
             Ok(path) => Place::locate(folder, path.to_bytes()),
-            Err(_) => Place::of_descriptor(folder),
-        })
+            Err(_) => Ok(Place::of_descriptor(folder)),
+        }
     }
 
     /// A descriptor, for a call that also has a form with a path.

@@ -7,11 +7,12 @@ use core::ffi::CStr;
 
 use crate::denials::deny;
 use crate::kernel::{self, Errno, Result};
+use crate::layouts::FileType;
 use crate::link::Link;
 use crate::model::paths::{read_interpreter, split_name};
 use crate::paths::{self, Place, terminate, translate};
 use crate::state::{Legacy, with};
-use crate::wire::image::{HIDDEN_LOADER_PREFIX, Image, LOADER_PREFIX};
+use crate::wire::image::{HIDDEN_LOADER_PREFIX, Image, LOADER_PREFIX, Loader};
 use crate::wire::linux::{AT_FDCWD, O_NONBLOCK, SIG_IGN, X_OK};
 use crate::wire::{InspectedExecutable, requests};
 use crate::{futex, host, signal_descriptors, timers};
@@ -19,6 +20,8 @@ use crate::{futex, host, signal_descriptors, timers};
 pub(crate) const PRELOAD: &[u8] = b"LD_PRELOAD=";
 /// The path of [`link::LIBRARY_FILE`].
 pub(crate) const LIBRARY_PATH: &[u8] = b"/proc/self/fd/1023";
+/// The path of [`link::DRAWS_FILE`].
+const DRAWS_PATH: &[u8] = b"/proc/self/fd/1011";
 /// The path of [`link::CARRIER_FILE`].
 const CARRIER_PATH: &CStr = c"/proc/self/fd/1016";
 /// The loader takes this byte for a separator, so it can pad the variable.
@@ -36,10 +39,12 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
     /// Linux follows as many scripts.
     const MAX_SCRIPTS: usize = 5;
 
-    let mut path = place.without_folder();
+    let mut path = place.follow()?.without_folder();
     let mut name = match &place.given {
         Some(given) if place.folder == AT_FDCWD => terminate(given),
-        _ => path.clone(),
+        _ => place
+            .find_name()
+            .map_or(path.clone(), |name| terminate(&name)),
     };
     let short_name = split_name(name.to_bytes()).1.to_vec();
     let mut arguments: Vec<CString> = given.iter().copied().map(CString::from).collect();
@@ -53,18 +58,25 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
         // The simulator records each file that runs.
         inspect_executable(&path)?;
 
-        path = translate(words[0].to_bytes());
+        path = locate_interpreter(words[0].to_bytes())?;
         let interpreter = words[0].clone();
         words.push(core::mem::replace(&mut name, interpreter));
         arguments.splice(..arguments.len().min(1), words);
     }
     let image = inspect_executable(&path)?;
+    let has_root = host::has_root();
+    let loader = has_root
+        .then(|| find_loader(&path, &image))
+        .transpose()?
+        .flatten();
 
-    // The library traps the calls of a loader that runs as a program.
-    let variables = variables.iter().map(|variable| match image.is_loader {
-        true => CString::from(*variable),
-        false => translate_variable(variable),
-    });
+    // The library traps the calls of a loader that it has mapped.
+    let variables = variables
+        .iter()
+        .map(|variable| match image.is_loader || has_root {
+            true => CString::from(*variable),
+            false => translate_variable(variable),
+        });
     let variables = Vec::from_iter(variables);
     let [arguments, environment] =
         [&arguments, &variables].map(|texts| Vec::from_iter(texts.iter().map(CString::as_c_str)));
@@ -82,6 +94,7 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
             high_sockets: process.descriptors.list_high_sockets(),
             name: short_name,
             image,
+            loader,
         };
 
         process.offer_buffers();
@@ -96,6 +109,35 @@ pub(crate) fn execve(place: &Place, given: &[&CStr], variables: &[&CStr]) -> Res
         process.link.say(format_args!("hello"));
         Err(error)
     })
+}
+
+fn locate_interpreter(name: &[u8]) -> Result<CString> {
+    match host::has_root() {
+        true => Ok(Place::locate(AT_FDCWD, name)?.follow()?.path),
+        false => Ok(translate(name)),
+    }
+}
+
+/// Does the work of the real kernel, which executes no file of an image.
+fn find_loader(path: &CStr, image: &Image) -> Result<Option<Loader>> {
+    if kernel::get_status_at(AT_FDCWD, path, 0)?.kind() != FileType::Regular {
+        return Err(Errno::ACCES);
+    }
+    if image.segments.is_empty() {
+        return Err(Errno::NOEXEC);
+    }
+    if image.is_static {
+        return Ok(None);
+    }
+
+    let path = locate_interpreter(&image.loader)?;
+    let image = inspect_executable(&path)?;
+    if !image.is_static {
+        return Err(Errno::NOEXEC);
+    }
+
+    let path = paths::find_real_path(&path)?;
+    Ok(Some(Loader { path, image }))
 }
 
 /// A server can often do without a helper that would escape the simulation.
@@ -131,24 +173,27 @@ pub(crate) fn execute(
         Err(error) => return error,
     };
 
+    legacy.heritage.credentials.follow_exec();
     legacy.heritage.carried_file.clear();
-    if legacy.image.is_static {
+    if !legacy.image.segments.is_empty() {
         legacy.heritage.carried_file.clone_from(&real_path);
         path = CARRIER_PATH;
     }
     legacy.save();
 
-    let hidden = (legacy.image.is_loader).then(|| hide_from_carrier(given, &legacy.image));
+    let hidden = legacy
+        .has_own_variables()
+        .then(|| hide_from_carrier(given, &legacy));
     let mut environment = match &hidden {
         Some(variables) => variables.iter().map(CString::as_c_str).collect(),
         None => given.to_vec(),
     };
 
-    let preloads = take_list(&mut environment, PRELOAD, LIBRARY_PATH);
+    let preloads = take_list(&mut environment, PRELOAD, &[LIBRARY_PATH, DRAWS_PATH]);
     let mut preload = [PRELOAD, LIBRARY_PATH, &preloads].concat();
 
     // The last value of a tunable counts.
-    let others = take_list(&mut environment, TUNABLES, NO_RSEQ);
+    let others = take_list(&mut environment, TUNABLES, &[NO_RSEQ]);
     let others = others
         .strip_prefix(b":")
         .map_or(Vec::new(), |list| [list, b":"].concat());
@@ -171,16 +216,26 @@ pub(crate) fn execute(
     kernel::execute(path, arguments, &environment)
 }
 
-/// Returns the variables for `loader`. They can name the libraries of another system.
-fn hide_from_carrier(given: &[&CStr], loader: &Image) -> Vec<CString> {
-    let mut variables = given.to_vec();
-    let others = take_list(&mut variables, PRELOAD, LIBRARY_PATH);
+impl Legacy {
+    /// True if the variables of loaders are not for that of the carrier.
+    pub(crate) fn has_own_variables(&self) -> bool {
+        self.image.is_loader || !self.heritage.mounts.is_empty()
+    }
+}
 
-    // The program then has the hooks of a second copy of the library.
-    let own = if loader.can_preload {
-        LIBRARY_PATH
-    } else {
-        b""
+/// Returns the variables for a loader that the library maps. They can name the libraries of another system.
+fn hide_from_carrier(given: &[&CStr], legacy: &Legacy) -> Vec<CString> {
+    let mut variables = given.to_vec();
+    let others = take_list(&mut variables, PRELOAD, &[LIBRARY_PATH, DRAWS_PATH]);
+
+    // A program has its hooks from a second copy of the library, if its C library can load that.
+    let loader = legacy
+        .loader
+        .as_ref()
+        .map_or(&legacy.image, |loader| &loader.image);
+    let own = match loader.can_preload {
+        true => LIBRARY_PATH,
+        false => DRAWS_PATH,
     };
     let preload = terminate(&[PRELOAD, own, &others].concat());
     variables.push(&preload);
@@ -193,7 +248,7 @@ fn hide_from_carrier(given: &[&CStr], loader: &Image) -> Vec<CString> {
 }
 
 /// Removes a variable with a list, and returns its items other than `own`, each after a colon.
-fn take_list(environment: &mut Vec<&CStr>, name: &[u8], own: &[u8]) -> Vec<u8> {
+fn take_list(environment: &mut Vec<&CStr>, name: &[u8], own: &[&[u8]]) -> Vec<u8> {
     let mut list = Vec::new();
 
     environment.retain(|variable| {
@@ -202,7 +257,7 @@ fn take_list(environment: &mut Vec<&CStr>, name: &[u8], own: &[u8]) -> Vec<u8> {
         };
 
         let items = value.split(|byte| b": ".contains(byte));
-        for item in items.filter(|item| !item.is_empty() && *item != own) {
+        for item in items.filter(|item| !item.is_empty() && !own.contains(item)) {
             list.push(b':');
             list.extend_from_slice(item);
         }

@@ -3,7 +3,7 @@
 //! The real file is the page cache, so reads need no simulation. The simulator learns of each change,
 //! and knows what is on the disk.
 
-use crate::folders::check_writable;
+use crate::folders::{check_writable, claim_file};
 use crate::kernel::{self, Errno, PAGE_BYTES, Result};
 use crate::layouts::FileType;
 use crate::link::{self, request_file};
@@ -113,9 +113,9 @@ fn report_write(
 }
 
 pub(crate) fn truncate(place: &Place, size: u64) -> Result {
-    let status = place.find_status(0)?;
+    let (place, status) = claim_file(place, 0)?;
     if status.kind() == FileType::Regular {
-        check_writable(&status, false, place)?;
+        check_writable(&status, false, &place)?;
     }
 
     change_size(status.identity(), size, || {

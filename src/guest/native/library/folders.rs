@@ -14,8 +14,10 @@ use crate::link::request_file;
 use crate::model::paths::split_name;
 use crate::paths::{Place, terminate, translate};
 use crate::state::with;
-use crate::wire::linux::{AT_SYMLINK_FOLLOW, AT_SYMLINK_NOFOLLOW, RENAME_EXCHANGE};
+use crate::wire::linux::{AT_REMOVEDIR, AT_SYMLINK_FOLLOW, AT_SYMLINK_NOFOLLOW, RENAME_EXCHANGE};
+use crate::wire::root::LINK_PREFIX;
 use crate::wire::{Entry, Identity, requests};
+use crate::{host, root};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Change {
@@ -28,8 +30,9 @@ pub(crate) enum Change {
 }
 
 pub(crate) fn make_folder(place: &Place, mode: u32) -> Result {
-    let execute = || kernel::make_folder(place.folder, &place.path, mode);
-    change(Change::Create, &[place], execute)
+    change(Change::Create, [place], |[place]| {
+        kernel::make_folder(place.folder, &place.path, mode)
+    })
 }
 
 pub(crate) fn make_node(place: &Place, mode: u32) -> Result {
@@ -41,23 +44,33 @@ pub(crate) fn make_node(place: &Place, mode: u32) -> Result {
         return Err(Errno::PERM);
     }
 
-    let execute = || kernel::make_node(place.folder, &place.path, mode);
-    change(Change::Create, &[place], execute)
+    change(Change::Create, [place], |[place]| {
+        kernel::make_node(place.folder, &place.path, mode)
+    })
 }
 
 pub(crate) fn make_link(target: &CStr, place: &Place) -> Result {
-    let target = translate(target.to_bytes());
-    let execute = || kernel::make_link(&target, place.folder, &place.path);
-    change(Change::Create, &[place], execute)
+    let target = match host::has_root() && !target.is_empty() {
+        true => terminate(&[LINK_PREFIX, target.to_bytes()].concat()),
+        false => translate(target.to_bytes()),
+    };
+
+    change(Change::Create, [place], |[place]| {
+        kernel::make_link(&target, place.folder, &place.path)
+    })
 }
 
 pub(crate) fn link(from: &Place, to: &Place, flags: usize) -> Result {
-    let follows = flags & AT_SYMLINK_FOLLOW != 0;
-    let source = from.find_status(if follows { 0 } else { AT_SYMLINK_NOFOLLOW })?;
-    check_writable(&source, false, from)?;
+    let of_status = match flags & AT_SYMLINK_FOLLOW {
+        0 => AT_SYMLINK_NOFOLLOW,
+        _ => 0,
+    };
+    let (from, source) = claim_file(from, of_status)?;
+    check_writable(&source, false, &from)?;
 
-    let execute = || kernel::link(from.folder, &from.path, to.folder, &to.path, flags);
-    change(Change::Link(source.identity()), &[to], execute)
+    change(Change::Link(source.identity()), [to], |[to]| {
+        kernel::link(from.folder, &from.path, to.folder, &to.path, flags)
+    })
 }
 
 pub(crate) fn rename(from: &Place, to: &Place, flags: usize) -> Result {
@@ -66,17 +79,41 @@ pub(crate) fn rename(from: &Place, to: &Place, flags: usize) -> Result {
         _ => Change::Exchange,
     };
 
-    let execute = || kernel::rename(from.folder, &from.path, to.folder, &to.path, flags);
-    change(kind, &[from, to], execute)
+    change(kind, [from, to], |[from, to]| {
+        kernel::rename(from.folder, &from.path, to.folder, &to.path, flags)
+    })
 }
 
 pub(crate) fn remove(place: &Place, flags: usize) -> Result {
-    let execute = || kernel::remove(place.folder, &place.path, flags);
-    change(Change::Remove, &[place], execute)
+    // In a root, the real path no longer has the two dots that Linux refuses in this way.
+    let name = split_name(place.given.as_deref().unwrap_or_default()).1;
+    if place.in_root.is_some() && flags == AT_REMOVEDIR && name == b".." {
+        return Err(Errno::NOTEMPTY);
+    }
+
+    change(Change::Remove, [place], |[place]| {
+        kernel::remove(place.folder, &place.path, flags)
+    })
+}
+
+/// Call this function before a change of an existing file. `flags` are those of `stat`.
+pub(crate) fn claim_file(place: &Place, flags: usize) -> Result<(Place, FileStatus)> {
+    let mut place = place.follow_unless(flags)?;
+    let mut status = place.find_status(flags)?;
+
+    if host::has_root() {
+        place = place.claim()?;
+        status = place.find_status(flags)?;
+    }
+    Ok((place, status))
 }
 
 /// Lets `execute` change the names at `places`, unless they are read-only or the disk is full.
-pub(crate) fn change(kind: Change, places: &[&Place], execute: impl FnOnce() -> Result) -> Result {
+pub(crate) fn change<const N: usize>(
+    kind: Change,
+    places: [&Place; N],
+    execute: impl FnOnce(&[Place; N]) -> Result,
+) -> Result {
     let adds_name = matches!(kind, Change::Create | Change::Link(_));
     places[0].prepare();
 
@@ -91,9 +128,18 @@ pub(crate) fn change(kind: Change, places: &[&Place], execute: impl FnOnce() -> 
         _ => {}
     }
 
+    if !adds_name && places.iter().any(|place| place.is_mount_point()) {
+        return Err(Errno::BUSY);
+    }
+
+    let mut places = places.map(Place::clone);
+    for place in &mut places {
+        *place = place.claim()?;
+    }
+
     let mut folders = Vec::new();
     let mut devices = Vec::new();
-    for place in places {
+    for place in &places {
         let (folder, _) = split_name(place.path.to_bytes());
         let folder = kernel::get_status_at(place.folder, &terminate(folder), 0)?;
 
@@ -112,13 +158,18 @@ pub(crate) fn change(kind: Change, places: &[&Place], execute: impl FnOnce() -> 
     }
 
     // After a rename, its paths can lead elsewhere, as when it moves a link that they pass through.
-    let read = |index: usize| read_entry(folders[index], places[index]);
+    let read = |index: usize| read_entry(folders[index], &places[index]);
     let before = matches!(kind, Change::Rename | Change::Exchange).then(|| [0, 1].map(read));
-    let result = demand_room(execute())?;
+    let result = demand_room(execute(&places))?;
 
+    let attributes = match kind {
+        Change::Create => root::finish_creation(&places[0])?,
+        _ => None,
+    };
     let request = requests::Link {
         entries: before.map_or_else(|| [read(0)].into(), |entries| swap_entries(entries, kind)),
         is_new_file: kind == Change::Create,
+        attributes,
     };
     with(|process| process.give_notice_of_change(request));
     Ok(result)
@@ -146,10 +197,11 @@ pub(crate) fn check_writable(file: &FileStatus, needs_space: bool, place: &Place
     match ask_if_writable(file.identity(), needs_space) {
         Err(Errno::ROFS) => {
             let path = String::from_utf8_lossy(place.given.as_deref().unwrap_or(b"a file"));
-            deny(
-                format_args!("to change `{path}` outside `/atropos/data` and `/atropos/tmp`"),
-                Errno::ROFS,
-            )
+            let reason = match host::has_root() {
+                true => ", a file of the simulated system",
+                false => " outside `/atropos/data` and `/atropos/tmp`",
+            };
+            deny(format_args!("to change `{path}`{reason}"), Errno::ROFS)
         }
         result => result,
     }

@@ -67,10 +67,12 @@ pub(crate) fn setsid() -> Result {
 
 /// Returns 0 for a process outside the host, as Linux does for one in another namespace.
 pub(crate) fn hide_real_id(real_id: u32) -> ThreadId {
+    find_real_process(real_id).map_or(0, |one| one.id)
+}
+
+pub(crate) fn find_real_process(real_id: u32) -> Option<Member> {
     let mut processes = with(Process::list_processes).into_iter();
-    processes
-        .find(|one| one.real_id == real_id)
-        .map_or(0, |one| one.id)
+    processes.find(|one| one.real_id == real_id)
 }
 
 fn find_member(process: &mut Process, id: i32) -> Result<&mut Member> {
@@ -88,9 +90,18 @@ impl Process {
     /// Lets the simulator and the other programs of the host find the process, even if it only spins.
     pub(crate) fn introduce(&mut self, member: &Member) {
         let Member {
-            id, group, real_id, ..
+            id,
+            group,
+            real_id,
+            owner,
+            ..
         } = *member;
-        let process = Neighbour { id, group, real_id };
+        let process = Neighbour {
+            id,
+            group,
+            real_id,
+            owner,
+        };
 
         self.give_notice(requests::Introduce { process });
         self.link.flush();
@@ -104,17 +115,21 @@ impl Process {
         let neighbours = self
             .request(requests::ListNeighbours {})
             .unwrap_or_default();
-        processes.extend(
-            neighbours
-                .into_iter()
-                .map(|Neighbour { id, group, real_id }| Member {
-                    id,
-                    group,
-                    session: group,
-                    real_id,
-                    ..Member::default()
-                }),
-        );
+        processes.extend(neighbours.into_iter().map(
+            |Neighbour {
+                 id,
+                 group,
+                 real_id,
+                 owner,
+             }| Member {
+                id,
+                group,
+                session: group,
+                real_id,
+                owner,
+                ..Member::default()
+            },
+        ));
         processes
     }
 }

@@ -1,7 +1,7 @@
 //! Hides the real machine: its name, its processors, its memory and its random numbers.
 
 use crate::call::Call;
-use crate::denials::{deny, refuse_call};
+use crate::denials::refuse_call;
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::SystemInformation;
 use crate::model::clock::{ClockKind, SECOND};
@@ -15,11 +15,16 @@ use crate::wire::linux::{
     GRND_INSECURE, GRND_NONBLOCK, GRND_RANDOM, PR_GET_NAME, PR_SET_CHILD_SUBREAPER, PR_SET_NAME,
     PR_SET_PDEATHSIG, PR_SET_SECCOMP, PR_SET_SYSCALL_USER_DISPATCH, PR_SET_TSC, SIGRTMAX,
 };
-use crate::{hooks, time};
+use crate::{hooks, time, user};
 
 /// True on a host with a network and a disk. A node of Maelstrom has neither.
 pub(crate) fn is_simulated() -> bool {
     with(|process| process.node.settings.is_on_host)
+}
+
+/// True on a host with an image.
+pub(crate) fn has_root() -> bool {
+    with(|process| process.node.settings.has_root)
 }
 
 pub(crate) fn count_processors() -> u32 {
@@ -71,7 +76,12 @@ pub(crate) fn getcpu(processor: Pointer<'_, u32>, node: Pointer<'_, u32>) -> Res
     Ok(0)
 }
 
-pub(crate) fn prctl(call: &Call, option: i32, argument: Word<'_>) -> Result {
+pub(crate) fn prctl(call: &Call, option: i32, arguments: [Word<'_>; 2]) -> Result {
+    if let Some(result) = user::control_capabilities(option, arguments) {
+        return result;
+    }
+
+    let [argument, _] = arguments;
     match option {
         PR_SET_SECCOMP | PR_SET_TSC | PR_SET_SYSCALL_USER_DISPATCH => {
             refuse_call("prctl", "turn off the program's sandbox")
@@ -81,7 +91,10 @@ pub(crate) fn prctl(call: &Call, option: i32, argument: Word<'_>) -> Result {
             with(|process| process.member().signal_of_orphan = argument.number() as u8);
             Ok(0)
         }
-        PR_SET_CHILD_SUBREAPER => deny(format_args!("to adopt orphans"), Errno::INVAL),
+        PR_SET_CHILD_SUBREAPER => {
+            with(|process| process.member().adopts_orphans = argument.number() != 0);
+            call.forward()
+        }
         kernel::OPTION_FOR_HOOKS => Ok(hooks::expose_handlers()),
         PR_SET_NAME => name_thread(call),
         PR_GET_NAME => {

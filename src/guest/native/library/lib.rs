@@ -19,7 +19,8 @@
 //! * `model` has the scheduler, the clock and the other logic. It is safe code without system calls.
 //! * `start` prepares a process, and `state` holds what the library knows about it.
 //! * `parking` stops a client at its first read, and forks it for each start.
-//! * `loader` maps a static executable, and `go` adapts the runtime of Go.
+//! * `loader` maps a static executable or one of an image, and `go` adapts the runtime of Go.
+//! * `paths` translates paths, and `root` does so on a host with an image.
 //! * `traps`, `vdso` and `hooks` are the entries from the program. A trap works on one of the `stacks`,
 //!   and returns to its `context`, or to a handler of `delivery`.
 //! * `arguments`, `pointer`, `structures` and `layouts` make typed values of the program's registers.
@@ -82,6 +83,7 @@ mod paths;
 mod pointer;
 mod processes;
 mod readiness;
+mod root;
 #[allow(unsafe_code)]
 mod segments;
 mod signal_descriptors;

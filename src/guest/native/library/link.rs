@@ -17,8 +17,10 @@ use crate::wire::{
 /// The descriptors of the library. The program cannot use or close them.
 pub(crate) const RESERVED: RangeInclusive<i32> = FIRST_SPARE..=LIBRARY_FILE;
 /// Each keeps a file open for the threads that wait on it, after the program has closed its descriptor.
-pub(crate) const SPARES: Range<i32> = FIRST_SPARE..LAST_SYSTEM_FILE;
+pub(crate) const SPARES: Range<i32> = FIRST_SPARE..DRAWS_FILE;
 const FIRST_SPARE: i32 = 997;
+/// The library of `draws.rs`.
+pub(crate) const DRAWS_FILE: i32 = 1_011;
 /// A copy of the file of `/proc` or `/sys` that the process has opened last.
 pub(crate) const LAST_SYSTEM_FILE: i32 = 1_012;
 /// The three folders of `Anchor`.

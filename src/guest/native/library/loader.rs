@@ -1,6 +1,6 @@
-//! Maps a static executable, as the kernel would (`fs/binfmt_elf.c` of Linux).
+//! Maps an executable, as the kernel would (`fs/binfmt_elf.c` of Linux).
 //!
-//! No loader would preload the library into such a program. So the process executes the *carrier*, a
+//! No loader would preload the library into a static program, and that of an image may be unable to. So the process executes the *carrier*, a
 //! dynamic executable that does nothing, and the library continues with the real program instead.
 //!
 //! `ld.so` itself is such an executable. So the library traps its calls, and can run the loader of any
@@ -16,17 +16,19 @@ use crate::wire::linux::{
     MAP_ANONYMOUS, MAP_FIXED, MAP_FIXED_NOREPLACE, MAP_PRIVATE, O_RDONLY, PROT_WRITE,
 };
 
-/// Linux puts position-independent executables above this place, so it is free.
-const RELOCATED_START: usize = 0x5500_0000_0000;
+/// Linux puts position-independent executables above these places, so they are free.
+pub(crate) const START_OF_PROGRAM: usize = 0x5500_0000_0000;
+pub(crate) const START_OF_LOADER: usize = 0x5540_0000_0000;
 
-/// Returns the distance of the addresses in memory from those in the file.
-pub(crate) fn map_executable(path: &CStr, image: &Image) -> Result {
+/// Returns the distance of the addresses in memory from those in the file. A position-independent
+/// executable begins at `place`.
+pub(crate) fn map_executable(path: &CStr, image: &Image, place: usize) -> Result {
     let ends = image.segments.iter().map(|one| one.address + one.size);
     let end = ends.max().ok_or(Errno::INVAL)? as usize;
     let start = round_down(image.start as usize);
 
     let shift = match image.is_relocatable {
-        true => RELOCATED_START - start,
+        true => place - start,
         false => 0,
     };
 

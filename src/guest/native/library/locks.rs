@@ -5,11 +5,15 @@ use crate::layouts::FileLock;
 use crate::model::clock::MILLISECOND;
 use crate::state::{Process, with};
 use crate::structures::Word;
-use crate::wire::linux::{F_GETLK, F_OFD_GETLK, F_OFD_SETLKW, F_SETLKW, F_UNLCK, LOCK_NB};
+use crate::wire::linux::{
+    F_GETLK, F_OFD_GETLK, F_OFD_SETLK, F_OFD_SETLKW, F_SETLK, F_SETLKW, F_UNLCK, LOCK_NB,
+};
 use crate::wire::requests;
-use crate::{groups, host, link, threads};
+use crate::{groups, host, link, root, threads};
 
 pub(crate) fn flock(descriptor: i32, operation: i32) -> Result {
+    root::unshare_descriptor(descriptor)?;
+
     let attempt = || kernel::lock_file(descriptor, operation | LOCK_NB);
     match operation & LOCK_NB {
         0 => wait_for_lock(attempt),
@@ -19,6 +23,12 @@ pub(crate) fn flock(descriptor: i32, operation: i32) -> Result {
 
 /// Returns `None` unless `command` of `fcntl` tests a lock, or waits for one.
 pub(crate) fn control(descriptor: i32, command: i32, argument: Word<'_>) -> Option<Result> {
+    if [F_SETLK, F_SETLKW, F_OFD_SETLK, F_OFD_SETLKW].contains(&command)
+        && let Err(error) = root::unshare_descriptor(descriptor)
+    {
+        return Some(Err(error));
+    }
+
     let test = |command| {
         let mut lock: FileLock = argument.pointer().read()?;
         kernel::control_lock(descriptor, command, &mut lock)?;

@@ -74,6 +74,11 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
         parking::check_open(place, flags);
     }
 
+    // Linux refuses to create a name with a final slash before it follows a link.
+    let place = &match flags & O_CREAT != 0 && place.path.to_bytes().ends_with(b"/") {
+        true => place.clone(),
+        false => place.follow_unless(convert_to_status_flags(flags))?,
+    };
     let system_file = place.system_file.as_ref();
     if let Some(result) = system_file.and_then(|file| file.open(flags)) {
         return result.map(|opened| opened as usize);
@@ -93,12 +98,14 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
         let real = paths::read_real_name(descriptor)?;
         kernel::close(descriptor)?;
 
-        let place = Place::locate(AT_FDCWD, &with(|process| process.hide_real_path(&real)));
+        let place = Place::locate(AT_FDCWD, &with(|process| process.hide_real_path(&real)))?;
         return place
             .system_file
             .as_ref()
             .map_or(Err(Errno::NOENT), |_| open(&place, flags, mode));
     }
+
+    let only_looks = flags & (O_ACCMODE | O_TRUNC | O_CREAT) == 0;
 
     with(|process| {
         process.recognise(descriptor, &status, false);
@@ -110,7 +117,12 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
 
         let file = process.find_open_file(descriptor)?;
         file.was_emptied.set(is_emptied);
-        if let Some(name) = system_file.and_then(SystemFile::find_name) {
+
+        // The real path of a shared file does not follow the rename of a folder above it.
+        let of_shared = place
+            .find_name()
+            .filter(|_| place.is_shared() && only_looks);
+        if let Some(name) = system_file.and_then(SystemFile::find_name).or(of_shared) {
             file.name.get_or_init(|| name);
         }
 
@@ -121,6 +133,16 @@ pub(crate) fn open(place: &Place, flags: usize, mode: u32) -> Result {
         }
         Ok(descriptor as usize)
     })
+}
+
+/// Says whether `open` follows a link in its last name, as the flags of `stat` would.
+fn convert_to_status_flags(flags: usize) -> usize {
+    let is_exclusive = flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL;
+
+    match is_exclusive || flags & O_NOFOLLOW != 0 {
+        true => AT_SYMLINK_NOFOLLOW,
+        false => 0,
+    }
 }
 
 /// Also returns true if the call has truncated an existing file.
@@ -138,7 +160,8 @@ fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)>
         O_RDONLY => flags & !(O_DIRECT | O_NOATIME),
         _ => flags & !(O_SYNC | O_DIRECT | O_NOATIME),
     };
-    let open = |flags| kernel::open_at(place.folder, &place.path, flags, mode);
+    let open_at = |place: &Place, flags| kernel::open_at(place.folder, &place.path, flags, mode);
+    let open = |flags| open_at(place, flags);
     let open_unchanged = |flags| Ok((open(flags)?, false));
 
     if flags & __O_TMPFILE != 0 {
@@ -146,16 +169,16 @@ fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)>
     }
 
     let is_exclusive = flags & (O_CREAT | O_EXCL) == O_CREAT | O_EXCL;
-    let follows = !is_exclusive && flags & O_NOFOLLOW == 0;
-    let status = match place.find_status(if follows { 0 } else { AT_SYMLINK_NOFOLLOW }) {
+    let follows = convert_to_status_flags(flags) == 0;
+    let status = match place.find_status(convert_to_status_flags(flags)) {
         _ if flags & O_PATH != 0 => return open_unchanged(real_flags),
         Err(Errno::NOENT) if creates => {
             if let Some(target) = place.follow_link().filter(|_| follows) {
                 return open_real_file(&target, flags, mode);
             }
 
-            let create = || open(real_flags).map(|opened| opened as usize);
-            let opened = folders::change(Change::Create, &[place], create)? as i32;
+            let create = |[place]: &[Place; 1]| Ok(open_at(place, real_flags)? as usize);
+            let opened = folders::change(Change::Create, [place], create)? as i32;
             hide_flags(opened, flags)?;
             return Ok((opened, false));
         }
@@ -176,6 +199,11 @@ fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)>
         _ => return open_unchanged(flags),
     }
 
+    if place.is_shared() {
+        return open_real_file(&place.claim()?, flags, mode);
+    }
+
+    place.demand_writable_mount()?;
     check_writable(&status, false, place)?;
     let opened = open(real_flags)?;
     hide_flags(opened, flags)?;

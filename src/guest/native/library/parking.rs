@@ -114,7 +114,8 @@ pub(crate) fn check_place(place: &Place) {
     let varies = match &place.system_file {
         Some(SystemFile::Simulated { path, .. }) => {
             remove_folder(path, b"/sys/devices/system/cpu").is_some()
-                || !matches!(find_content(path), None | Some(Content::Fixed(_)))
+                || !(matches!(find_content(path), None | Some(Content::Fixed(_)))
+                    || is_about_mounts(path))
         }
         Some(_) => false,
         None => (place.path.to_bytes()).ends_with(&locate_system_file(b"/etc/hosts")[1..]),
@@ -127,6 +128,11 @@ pub(crate) fn check_place(place: &Place) {
     if place.system_file.is_none() {
         report_path("consults", place);
     }
+}
+
+/// The mounts are the same for all clients.
+fn is_about_mounts(path: &[u8]) -> bool {
+    path.ends_with(b"/mounts") || path.ends_with(b"/mountinfo")
 }
 
 pub(crate) fn report_listing(folder: i32) {

@@ -7,16 +7,18 @@ use core::ffi::CStr;
 
 use crate::call::Call;
 use crate::kernel::{self, Errno, Result};
-use crate::layouts::FileStatus;
+use crate::layouts::{FileStatus, FileType};
 use crate::model::paths::{
     Anchor, Route, find_entry_of_temporary, find_route, join_paths, locate_system_file,
     remove_folder, resolve_anchor, split_name,
 };
 use crate::pointer::Buffer;
+use crate::root::{self, PlaceInRoot};
 use crate::state::{Process, with};
 use crate::system_files::{self, SystemFile, remove_thread};
 use crate::wire::SYSTEM_FOLDER;
 use crate::wire::linux::{AT_FDCWD, AT_SYMLINK_NOFOLLOW, O_PATH, PATH_MAX};
+use crate::wire::root::LINK_PREFIX;
 use crate::{host, link, parking};
 
 const ANCHORS: [Anchor; 3] = [Anchor::Own, Anchor::Program, Anchor::Working];
@@ -31,6 +33,8 @@ pub(crate) struct Place {
     pub(crate) given: Option<Vec<u8>>,
     /// Only a place in `/proc` or `/sys` has one.
     pub(crate) system_file: Option<SystemFile>,
+    /// Each path on a host with its own root has this. The kernel then follows no link in `path`.
+    pub(crate) in_root: Option<PlaceInRoot>,
 }
 
 impl Anchor {
@@ -45,7 +49,11 @@ impl Anchor {
 }
 
 impl Place {
-    pub(crate) fn locate(folder: i32, given: &[u8]) -> Place {
+    pub(crate) fn locate(folder: i32, given: &[u8]) -> Result<Place> {
+        if host::has_root() && !given.is_empty() {
+            return root::locate(folder, given);
+        }
+
         let route = with(|process| {
             let is_on_host = process.node.settings.is_on_host;
 
@@ -79,11 +87,12 @@ impl Place {
             path,
             given: Some(given.to_vec()),
             system_file,
+            in_root: None,
         };
         if parking::is_parent() {
             parking::check_place(&place);
         }
-        place
+        Ok(place)
     }
 
     pub(crate) fn of_descriptor(descriptor: i32) -> Place {
@@ -92,6 +101,7 @@ impl Place {
             path: CString::default(),
             given: None,
             system_file: None,
+            in_root: None,
         }
     }
 
@@ -100,8 +110,12 @@ impl Place {
             return kernel::get_file_status(self.folder);
         }
 
-        self.prepare();
-        kernel::get_status_at(self.folder, &self.path, flags)
+        let followed = (self.in_root.is_some()).then(|| self.follow_unless(flags));
+        let followed = followed.transpose()?;
+        let place = followed.as_ref().unwrap_or(self);
+
+        place.prepare();
+        kernel::get_status_at(place.folder, &place.path, flags)
     }
 
     /// Call this function before the kernel follows the path.
@@ -218,8 +232,17 @@ pub(crate) fn read_link(place: &Place, buffer: Buffer<'_>) -> Result {
         return buffer.write(&target);
     }
 
+    let place = &place.follow_unless(AT_SYMLINK_NOFOLLOW)?;
     place.prepare();
+
     let target = kernel::read_link(place.folder, &place.path)?;
+    if let Some(target) = target
+        .strip_prefix(LINK_PREFIX)
+        .filter(|_| host::has_root())
+    {
+        return buffer.write(target);
+    }
+
     let is_of_descriptor =
         place.system_file.is_some() || place.path.to_bytes().starts_with(b"/dev/fd/");
 
@@ -248,22 +271,40 @@ pub(crate) fn getcwd(buffer: Buffer<'_>) -> Result {
 }
 
 pub(crate) fn chdir(place: &Place) -> Result {
+    let mut place = place.follow()?;
     place.prepare();
+
+    // Only the own copy of a folder follows a rename.
+    if place.is_shared() && place.find_status(0)?.kind() == FileType::Folder {
+        place = place.unshare()?;
+    }
     kernel::change_folder(&place.path)?;
 
     let given = place.given.as_deref().unwrap_or_default();
-    let expected = with(|process| join_paths(&process.heritage.working_folder, given));
+    let expected = (place.find_name())
+        .unwrap_or_else(|| with(|process| join_paths(&process.heritage.working_folder, given)));
     rename_working_folder(expected).map(|_| 0)
 }
 
-pub(crate) fn fchdir(call: &Call) -> Result {
+pub(crate) fn fchdir(call: &Call, folder: i32) -> Result {
+    root::unshare_descriptor(folder)?;
     call.forward()?;
-    rename_working_folder(with(|process| process.heritage.working_folder.clone())).map(|_| 0)
+
+    let expected = match host::has_root() {
+        true => root::name_start(folder)?,
+        false => with(|process| process.heritage.working_folder.clone()),
+    };
+    rename_working_folder(expected).map(|_| 0)
 }
 
 /// The name must not depend on whether two anchors are one folder, so it follows from the program's own
 /// words if possible.
 fn rename_working_folder(expected: Vec<u8>) -> Result<Vec<u8>> {
+    if host::has_root() {
+        with(|process| process.heritage.working_folder = expected);
+        return root::name_start(AT_FDCWD);
+    }
+
     let identify = |path: &CStr| kernel::get_status_at(AT_FDCWD, path, 0).map(|one| one.identity());
     let is_right = match resolve_anchor(&expected) {
         Some((anchor @ (Anchor::Program | Anchor::Working), rest)) => {
@@ -301,15 +342,22 @@ pub(crate) fn read_real_name(descriptor: i32) -> Result<Vec<u8>> {
 impl Process {
     /// Also restores a path that the library has translated, as in a symbolic link.
     pub(crate) fn hide_real_path(&mut self, path: &[u8]) -> Vec<u8> {
-        if self.real_anchors.is_empty() {
-            self.real_anchors = read_real_anchors();
+        if let Some(name) = self.name_in_root(path) {
+            return name;
         }
 
         let own = format!("/proc/{}", self.member().real_id);
         match remove_folder(path, own.as_bytes()) {
             Some(rest) => [b"/proc/self", remove_thread(rest)].concat(),
-            None => hide_anchors(path, &self.real_anchors),
+            None => hide_anchors(path, self.find_real_anchors()),
         }
+    }
+
+    pub(crate) fn find_real_anchors(&mut self) -> &[Vec<u8>] {
+        if self.real_anchors.is_empty() {
+            self.real_anchors = read_real_anchors();
+        }
+        &self.real_anchors
     }
 }
 

@@ -11,8 +11,9 @@ use crate::exec::{self, LIBRARY_PATH, PADDING, PRELOAD};
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::SignalAction;
 use crate::link::{self, Link};
+use crate::loader::{START_OF_LOADER, START_OF_PROGRAM};
 use crate::model::clock::Clock;
-use crate::model::family::FIRST;
+use crate::model::family::{FIRST, INIT};
 use crate::model::paths::{Anchor, split_name};
 use crate::model::random::Random;
 use crate::model::turn::{Input, Turn};
@@ -21,12 +22,12 @@ use crate::stacks::Stack;
 use crate::state::{self, Heritage, Legacy, Node, Process};
 use crate::structures::RobustList;
 use crate::threads::Thread;
-use crate::wire::image::{HIDDEN_LOADER_PREFIX, Image, LOADER_PREFIX};
+use crate::wire::image::{HIDDEN_LOADER_PREFIX, Image, LOADER_PREFIX, Loader};
 use crate::wire::linux::{
     AT_BASE, AT_EGID, AT_ENTRY, AT_EUID, AT_EXECFN, AT_FDCWD, AT_GID, AT_HWCAP2, AT_PHDR, AT_PHNUM,
     AT_RANDOM, AT_SYSINFO_EHDR, AT_UID, HWCAP2_FSGSBASE, O_NONBLOCK, O_PATH, O_RDONLY, SIGRTMAX,
 };
-use crate::wire::{self, Setup, requests};
+use crate::wire::{self, Credentials, Setup, requests};
 use crate::{
     context, descriptors, go, hooks, limits, loader, memory, paths, readiness, signal_descriptors,
     sockets, timers, traps, user, vdso,
@@ -87,7 +88,7 @@ unsafe extern "C" fn construct(_: i32, arguments: usize, environment: usize) {
 }
 
 impl Startup {
-    /// Returns the entry of a static executable.
+    /// Returns the entry of an executable that the library has mapped.
     #[inline(never)]
     fn start(&self) -> Result<Option<usize>> {
         let preload = self.remove_padding_of_preload()?;
@@ -107,13 +108,20 @@ impl Startup {
 
         let mut process = Process::new(Node::map()?, Thread::new(stack));
         let mut legacy = Legacy::load()?;
+        let has_own_variables = legacy.has_own_variables();
         let image = core::mem::take(&mut legacy.image);
+        let loader = legacy.loader.take();
         let high_sockets = core::mem::take(&mut legacy.high_sockets);
         inherit(&mut process, legacy)?;
         adopt_first_thread(&mut process)?;
 
         let shift = self.prepare_executable(&process, &image)?;
-        if image.is_loader {
+        let entry = match loader {
+            Some(loader) => Some(self.prepare_loader(&loader)),
+            None => image.is_static.then_some(image.entry as usize + shift),
+        };
+
+        if has_own_variables {
             self.remove_last_variable()?;
             self.reveal_variables()?;
         }
@@ -126,11 +134,8 @@ impl Startup {
             let random = unsafe { Buffer::new(address, 16) };
             random.fill(|bytes| process.node.entropy.fill(bytes))?;
         }
-        for key in [AT_UID, AT_EUID, AT_GID, AT_EGID]
-            .into_iter()
-            .filter(|_| process.node.settings.is_on_host)
-        {
-            self.set_auxiliary_value(key, wire::USER as usize);
+        if process.node.settings.is_on_host {
+            self.set_ids(&process.heritage.credentials);
         }
         if let Some(image) = self.find_auxiliary_value(AT_SYSINFO_EHDR) {
             // SAFETY: the kernel has mapped its vDSO there.
@@ -142,8 +147,7 @@ impl Startup {
 
         process.report_libraries();
 
-        let member = *process.member();
-        process.introduce(&member);
+        process.publish_ids();
 
         // `execve` has closed some descriptors, and removed all mappings.
         sockets::find_inherited_sockets(&mut process, high_sockets);
@@ -156,22 +160,17 @@ impl Startup {
         readiness::on_change(&mut process);
 
         state::install(process);
-        Ok(image.is_static.then_some(image.entry as usize + shift))
+        Ok(entry)
     }
 
     /// Returns the distance of the executable's addresses in memory from those in its file.
     fn prepare_executable(&self, process: &Process, image: &Image) -> Result {
-        if !image.is_static {
+        if image.segments.is_empty() {
             let entry = self.find_auxiliary_value(AT_ENTRY).ok_or(Errno::NOENT)?;
             return Ok(entry.wrapping_sub(image.entry as usize));
         }
 
-        let path = paths::terminate(&process.heritage.carried_file);
-        let shift = loader::map_executable(&path, image).unwrap_or_else(|Errno(code)| {
-            link::refuse(format_args!(
-                "cannot map the static executable {path:?}, with the error {code}: make it readable"
-            ))
-        });
+        let shift = map_file(&process.heritage.carried_file, image, START_OF_PROGRAM);
 
         // SAFETY: the list has at least the null pointer at its end.
         let name = unsafe { Pointer::new(self.arguments) }.read()?;
@@ -188,6 +187,25 @@ impl Startup {
         Ok(shift)
     }
 
+    /// Returns its entry.
+    fn prepare_loader(&self, Loader { path, image }: &Loader) -> usize {
+        let shift = map_file(path, image, START_OF_LOADER);
+
+        self.set_auxiliary_value(AT_BASE, shift);
+        image.entry as usize + shift
+    }
+
+    fn set_ids(&self, Credentials { users, groups, .. }: &Credentials) {
+        for (key, id) in [
+            (AT_UID, users.real),
+            (AT_EUID, users.effective),
+            (AT_GID, groups.real),
+            (AT_EGID, groups.effective),
+        ] {
+            self.set_auxiliary_value(key, id as usize);
+        }
+    }
+
     /// Returns only after an error.
     #[inline(never)]
     fn start_node(&self, library: &CStr) -> Result {
@@ -197,6 +215,11 @@ impl Startup {
         let mut link = Link::default();
         let setup: Setup = wire::parse_line(wire::SETUP, &link.read_line()).ok_or(Errno::INVAL)?;
         open_anchors(&setup)?;
+
+        let draws = kernel::open(&paths::terminate(&setup.draws_file), O_RDONLY)?;
+        kernel::duplicate(draws, link::DRAWS_FILE)?;
+        kernel::close(draws)?;
+
         read_node(&setup, &mut link)?.publish()?;
 
         if setup.settings.is_on_host {
@@ -310,6 +333,16 @@ impl Startup {
             entries.take_while(|entry| entry.read().is_ok_and(|[key, _]| key != 0))
         }
     }
+}
+
+fn map_file(path: &[u8], image: &Image, place: usize) -> usize {
+    let path = paths::terminate(path);
+
+    loader::map_executable(&path, image, place).unwrap_or_else(|Errno(code)| {
+        link::refuse(format_args!(
+            "cannot map the executable {path:?}, with the error {code}: make it readable"
+        ))
+    })
 }
 
 fn inherit(process: &mut Process, legacy: Legacy) -> Result<()> {
@@ -433,15 +466,22 @@ pub(crate) fn open_anchors(setup: &Setup) -> Result<()> {
 
 fn create_first_legacy(setup: Setup) -> Result<Legacy> {
     // On a host, a program starts within its own folder.
-    let working_folder = match setup.settings.is_on_host {
-        true => paths::hide_anchors(
+    let working_folder = match &setup.root {
+        Some(root) => root.working_folder.clone(),
+        None if setup.settings.is_on_host => paths::hide_anchors(
             &paths::read_real_working_folder()?,
             &paths::read_real_anchors(),
         ),
-        false => Anchor::Working.name().to_vec(),
+        None => Anchor::Working.name().to_vec(),
+    };
+    let (credentials, mounts) = match setup.root {
+        Some(root) => (root.credentials, root.mounts),
+        None => (Credentials::of(wire::USER, wire::USER), Vec::new()),
     };
 
     let heritage = Heritage {
+        credentials,
+        mounts,
         working_folder,
         limits: limits::list_first_limits(),
         niceness: 0,
@@ -452,6 +492,7 @@ fn create_first_legacy(setup: Setup) -> Result<Legacy> {
         heritage,
         name: split_name(&setup.executable).1.to_vec(),
         image: setup.image,
+        loader: setup.loader,
         ..Legacy::default()
     })
 }
@@ -470,8 +511,10 @@ fn read_node(setup: &Setup, link: &mut Link) -> Result<Node> {
     node.last_id = (MIN_PROCESS_ID + node.entropy.below(PROCESS_IDS)) as u32;
 
     // As a command of a script, the process leads neither its group nor its session.
-    let leader = node.last_id;
-    let id = node.take_id();
+    let (leader, id) = match &setup.root {
+        Some(root) if root.is_init => (INIT, INIT),
+        _ => (node.last_id, node.take_id()),
+    };
     let first = &mut node.family.members[FIRST];
     first.id = id;
     first.group = leader;

@@ -25,9 +25,12 @@ use crate::processes::BorrowedStack;
 use crate::segments::Attachment;
 use crate::system_files::LastSystemFile;
 use crate::threads::{Thread, Threads};
-use crate::wire::image::Image;
+use crate::wire::image::{Image, Loader};
 use crate::wire::linux::{IN_ALL_EVENTS, MAP_FIXED, MAP_SHARED, PROT_READ, PROT_WRITE, SIGRTMAX};
-use crate::wire::{self, Field, Identity, Inode, Settings, Signal, Slot, declare_structs};
+use crate::wire::root::Mount;
+use crate::wire::{
+    self, Credentials, Field, Identity, Inode, Settings, Signal, Slot, declare_structs,
+};
 
 /// The file of a node begins with `Shared`, and then has what outlasts `execve`. Another size would move
 /// the mappings of programs, and so change their runs.
@@ -89,8 +92,11 @@ declare_structs! {
         niceness: i32,
         /// Bit 0 is the processor 0.
         affinity: u64,
-        /// The real path of a static executable, whose real process has that of the carrier.
+        /// The real path of an executable that the library has mapped. The real process has that of the carrier.
         carried_file: Vec<u8>,
+        credentials: Credentials,
+        /// Only a host with its own root has some.
+        mounts: Vec<Mount>,
     }
 
     /// What outlasts `execve`.
@@ -110,6 +116,7 @@ declare_structs! {
         /// The name of the new process, and its executable.
         name: Vec<u8>,
         image: Image,
+        loader: Option<Loader>,
     }
 }
 

@@ -18,14 +18,15 @@ use crate::pointer::{Buffer, Pointer};
 use crate::state::{Process, with};
 use crate::system_files::{SystemFile, parse_number};
 use crate::wire::linux::{
-    AT_STATX_SYNC_TYPE, AT_SYMLINK_NOFOLLOW, EXT4_SUPER_MAGIC, NAME_MAX, PROC_SUPER_MAGIC, S_IFCHR,
-    S_IFLNK, SEEK_CUR, SEEK_SET, STATX_BASIC_STATS, TMPFS_MAGIC,
+    AT_STATX_SYNC_TYPE, AT_SYMLINK_NOFOLLOW, DT_LNK, EXT4_SUPER_MAGIC, NAME_MAX, PROC_SUPER_MAGIC,
+    S_IFCHR, S_IFLNK, SEEK_CUR, SEEK_SET, STATX_BASIC_STATS, TMPFS_MAGIC, W_OK,
 };
+use crate::wire::root::LINK_PREFIX;
 use crate::wire::{
-    self, DiskSpace, Identity, Inode, MEMORY_BYTES, MEMORY_DEVICE, OTHER_DEVICE, SYSTEM_FOLDER,
-    USER, requests,
+    self, DiskSpace, Identity, Inode, MEMORY_BYTES, MEMORY_DEVICE, OTHER_DEVICE, OWN_DEVICE,
+    SYSTEM_FOLDER, USER, requests,
 };
-use crate::{host, parking};
+use crate::{host, parking, root};
 
 const BLOCK_BYTES: u64 = 4_096;
 const SECTOR_BYTES: u64 = 512;
@@ -64,7 +65,11 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     const TERMINAL: u32 = S_IFCHR | 0o644;
     const SYSTEM_DEVICE: u64 = 4;
 
+    let place = &place.follow_unless(flags)?;
     let mut status = place.find_status(flags)?;
+    let has_root = host::has_root();
+    let shared = place.describe_shared()?;
+
     let (real_start, machine_devices) =
         with(|process| (process.node.real_start, process.node.machine_devices));
 
@@ -89,7 +94,8 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
             number: hash_bytes(place.path.to_bytes()) >> 32,
             ..Inode::default()
         }),
-        _ if is_regular && is_old => None,
+        _ if shared.is_some() => shared,
+        _ if is_regular && is_old && !has_root => None,
         FileType::Folder => describe_folder(status.identity())?,
         _ => {
             let file = status.identity();
@@ -114,7 +120,9 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     let is_own = status.device != OTHER_DEVICE
         || !matches!(status.kind(), FileType::Folder | FileType::Device(_));
     let is_created = inode.is_some() && is_own;
-    if host::is_simulated()
+    if has_root {
+        show_attributes(&mut status, inode, place);
+    } else if host::is_simulated()
         && status.user == with(|process| process.node.real_user)
         && (status.user != 0 || is_created)
     {
@@ -139,6 +147,17 @@ pub(crate) fn describe(place: &Place, flags: usize) -> Result<FileStatus> {
     let blocks = status.size.div_ceil(BLOCK_BYTES).saturating_sub(holes) + reserved;
     status.sectors = blocks * (BLOCK_BYTES / SECTOR_BYTES);
     Ok(status)
+}
+
+/// On a host with its own root, a file without attributes belongs to `root`.
+fn show_attributes(status: &mut FileStatus, inode: Option<Inode>, place: &Place) {
+    let attributes = inode.and_then(|inode| inode.attributes);
+    (status.user, status.group) = attributes.map_or((0, 0), |own| (own.user, own.group));
+    status.mode = attributes.map_or(status.mode, |own| own.mode);
+
+    if status.kind() == FileType::Link && place.system_file.is_none() {
+        status.size = status.size.saturating_sub(LINK_PREFIX.len() as u64);
+    }
 }
 
 fn split_signed_time(time: u64) -> Time {
@@ -167,7 +186,13 @@ fn describe_folder(folder: Identity) -> Result<Option<Inode>> {
 }
 
 pub(crate) fn access(place: &Place, mode: u32, flags: usize) -> Result {
+    let place = place.follow_unless(flags)?;
     place.prepare();
+
+    if mode & W_OK != 0 && place.in_root.is_some() {
+        place.find_status(flags)?;
+        place.demand_writable_mount()?;
+    }
     kernel::check_access(place.folder, &place.path, mode, flags)
 }
 
@@ -205,6 +230,8 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
     /// Elsewhere, the inode of an entry is only a hash, because interpreters list many large folders.
     const OWN_FOLDERS: [&[u8]; 3] = [b"/atropos/data", b"/atropos/tmp", b"/dev/shm"];
 
+    root::renew_descriptor(folder)?;
+
     let position = kernel::seek(folder, 0, SEEK_CUR).map_err(|error| match error {
         Errno::SPIPE => Errno::NOTDIR,
         other => other,
@@ -219,7 +246,7 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
     let mut all = read_records(folder)?;
 
     let name = with(|process| process.name_folder(folder)).unwrap_or_default();
-    if name == b"/" {
+    if name == b"/" && !host::has_root() {
         all.extend(listing::create_record(&wire::OWN_FOLDER.as_bytes()[1..]));
     }
 
@@ -241,10 +268,29 @@ pub(crate) fn getdents64(folder: i32, buffer: Buffer<'_>) -> Result {
 
     let (mut records, _) = selected.ok_or(Errno::INVAL)?;
     let is_within = |own: &[u8]| remove_folder(&name, own).is_some();
-    if OWN_FOLDERS.into_iter().any(is_within) || is_in_own_temporary(&name) {
-        listing::set_inodes(&mut records, &|entry| find_inode(folder, entry));
+    if host::has_root() {
+        describe_entries_in_root(folder, &mut records)?;
+    } else if OWN_FOLDERS.into_iter().any(is_within) || is_in_own_temporary(&name) {
+        listing::describe_entries(&mut records, |entry, kind| {
+            Some((find_inode(folder, entry)?, kind))
+        });
     }
     buffer.write(&records)
+}
+
+/// A real link can be a stub.
+fn describe_entries_in_root(folder: i32, records: &mut [u8]) -> Result<()> {
+    let device = describe(&Place::of_descriptor(folder), 0)?.device;
+    let is_own = device == MEMORY_DEVICE || (device == OWN_DEVICE && !root::is_shared(folder));
+
+    listing::describe_entries(records, |entry, kind| {
+        let place = (is_own || kind == DT_LNK).then(|| Place::locate(folder, entry).ok())??;
+        let status = describe(&place, AT_SYMLINK_NOFOLLOW).ok()?;
+
+        // `IFTODT` of `dirent.h`
+        Some((status.inode, (status.mode >> 12) as u8))
+    });
+    Ok(())
 }
 
 /// Returns all records of the real `getdents64`.

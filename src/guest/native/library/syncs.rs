@@ -9,16 +9,18 @@ use crate::link::request_file;
 use crate::model::clock::ClockKind;
 use crate::model::scheduler::Wait;
 use crate::state::with;
-use crate::threads;
 use crate::wire::linux::{
     O_PATH, SYNC_FILE_RANGE_WAIT_AFTER, SYNC_FILE_RANGE_WAIT_BEFORE, SYNC_FILE_RANGE_WRITE,
 };
 use crate::wire::{ALL_FILES, Identity, Span, WHOLE_FILE, requests};
+use crate::{root, threads};
 
 pub(crate) fn sync_file(descriptor: i32, span: Span, has_only_data: bool) -> Result {
     if kernel::get_status_flags(descriptor)? & O_PATH != 0 {
         return Err(Errno::BADF);
     }
+
+    root::renew_descriptor(descriptor)?;
 
     let status = kernel::get_file_status(descriptor)?;
     match status.kind() {

@@ -11,7 +11,8 @@ use core::ffi::CStr;
 
 use crate::descriptors::{Kind, OpenFile};
 use crate::kernel::{self, Result};
-use crate::link::LAST_SYSTEM_FILE;
+use crate::link::{LAST_SYSTEM_FILE, STDOUT_READER};
+use crate::loader::START_OF_PROGRAM;
 use crate::model::clock::ClockKind;
 use crate::model::family::Member;
 use crate::model::paths::remove_folder;
@@ -22,7 +23,7 @@ use crate::state::{Process, with};
 use crate::wire::linux::{
     AT_FDCWD, O_ACCMODE, O_CLOEXEC, O_CREAT, O_RDONLY, SEEK_SET, SIG_IGN, SOCK_STREAM,
 };
-use crate::wire::{Protocol, requests};
+use crate::wire::{Credentials, Protocol, requests};
 
 /// The real files of a process that are equal in all runs, or that are links.
 const REAL_FILES: [&[u8]; 7] = [
@@ -97,8 +98,11 @@ impl SystemFile {
         };
 
         let rest = remove_thread(rest);
-        if rest == b"/exe" && other.is_none() {
-            let path = with(|process| process.heritage.carried_file.clone());
+        if rest == b"/exe" {
+            let path = match other {
+                Some(other) => find_carried_file(other.real_id).unwrap_or_default(),
+                None => with(|process| process.heritage.carried_file.clone()),
+            };
             if !path.is_empty() {
                 return SystemFile::Carried(path);
             }
@@ -138,7 +142,12 @@ impl SystemFile {
                 let folder = other.map_or("/proc/thread-self".into(), |one| {
                     format!("/proc/{}", one.real_id)
                 });
-                terminate(&[folder.as_bytes(), rest].concat())
+
+                // Each command has its own pipe into the log, and nobody reads that of another one.
+                match other.is_some() && rest == b"/fd/1" && has_log_as_stdout(&folder) {
+                    true => terminate(format!("/proc/thread-self/fd/{STDOUT_READER}").as_bytes()),
+                    false => terminate(&[folder.as_bytes(), rest].concat()),
+                }
             }
             SystemFile::Carried(path) => terminate(path),
             SystemFile::Simulated { path, .. } => locate_stand_in(path),
@@ -190,6 +199,30 @@ impl SystemFile {
 
         Some(with(|process| process.open_text(text, flags)))
     }
+}
+
+/// `folder` is the real one of a process.
+fn has_log_as_stdout(folder: &str) -> bool {
+    let [stdout, log] = [1, STDOUT_READER].map(|descriptor| {
+        let path = format!("{folder}/fd/{descriptor}");
+        kernel::read_link(AT_FDCWD, &terminate(path.as_bytes())).ok()
+    });
+    stdout == log
+}
+
+/// Returns `None` unless the real executable of the process is the carrier.
+fn find_carried_file(real_id: u32) -> Option<Vec<u8>> {
+    let locate = |name| terminate(format!("/proc/{real_id}/{name}").as_bytes());
+    let executable = kernel::read_link(AT_FDCWD, &locate("exe")).ok()?;
+    executable.strip_prefix(b"/memfd:")?;
+
+    // A program with fixed addresses lies below all other files.
+    let maps = String::from_utf8(read_real_file(&locate("maps"))?).ok()?;
+    let start = format!("{START_OF_PROGRAM:x}-");
+    let line = maps.lines().find(|line| line.starts_with(&start));
+    let line = line.or_else(|| maps.lines().find(|line| line.contains('/')))?;
+
+    Some(line[line.find('/')?..].into())
 }
 
 fn list_sockets(protocol: Protocol, is_ipv6: bool) -> Result<Vec<u8>> {
@@ -282,6 +315,11 @@ impl Process {
             ]
         });
 
+        let credentials = match id == self.id {
+            true => self.heritage.credentials.clone(),
+            false => Credentials::of(process.owner.0, process.owner.1),
+        };
+
         let affinity = self.find_affinity(thread);
         let node = &mut *self.node;
         let random = [node.entropy.next(), node.entropy.next()];
@@ -298,6 +336,8 @@ impl Process {
             signals,
             affinity,
             limits: &self.heritage.limits,
+            credentials: &credentials,
+            mounts: &self.heritage.mounts,
         })
     }
 

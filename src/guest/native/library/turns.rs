@@ -7,7 +7,7 @@ use core::sync::atomic::Ordering;
 
 use crate::kernel::Errno;
 use crate::layouts::Time;
-use crate::model::family::FIRST;
+use crate::model::family::{FIRST, INIT};
 use crate::model::scheduler::{Interest, Wait};
 use crate::model::turn::{Input, Turn, format_stdin};
 use crate::state::Process;
@@ -264,16 +264,21 @@ fn take_next_turn(process: &mut Process) {
         }
         Input::Signal(number) => {
             const ALL: i32 = -1;
-            const INIT: u32 = 1;
+
+            // Docker asks only the main process to stop, and systemd asks all.
+            let (target, sender) = match node.family.members[FIRST] {
+                first if node.settings.has_root && first.is_alive() => (first.id.cast_signed(), 0),
+                _ => (ALL, INIT),
+            };
 
             let signal = Signal {
                 number,
                 code: SI_USER,
-                sender: INIT,
+                sender,
                 value: 0,
             };
             node.is_asked_to_stop = true;
-            let _ = node.family.send(ALL, signal);
+            let _ = node.family.send(target, signal);
         }
         Input::Start { .. } | Input::Timer => {}
     }

@@ -50,6 +50,9 @@ pub(crate) fn add_watch(queue: i32, place: &Place, mask: u32) -> Result {
         0 => 0,
         _ => AT_SYMLINK_NOFOLLOW,
     };
+
+    // The first change of a shared file would make a copy, which the watch would miss.
+    let place = &place.follow_unless(flags)?.unshare()?;
     let file = place.find_status(flags).map(|status| status.identity());
     let events = mask & IN_ALL_EVENTS;
 

@@ -1,5 +1,6 @@
 //! Adds real servers to the list of protocols.
 
+mod container_rules;
 mod failed_assertions;
 mod life_cycle;
 mod prepared_disks;
@@ -8,6 +9,7 @@ mod service_rules;
 
 use std::collections::BTreeSet;
 
+use self::container_rules::check_container;
 use self::life_cycle::run_cluster;
 use self::service_rules::{check_services, move_to_service};
 use super::commands;
@@ -17,7 +19,8 @@ use crate::base::{NodeId, SimDuration};
 use crate::concat_slices;
 use crate::faults::ToleratedFaults;
 use crate::guest::{
-    Program, Segment, ServerConfig, Service, Tolerance, check_environment, moments,
+    COMMAND_OF_IMAGE, Program, Segment, ServerConfig, Service, Services, Tolerance,
+    check_environment, moments,
 };
 use crate::history::{find_similar_name, suggest_valid_names};
 use crate::monitor::ASSERTIONS;
@@ -60,7 +63,16 @@ const SECTION: Section = Section {
 
 const KEYS_OF_CLIENTS: [&str; 3] = ["client", "client_arguments", "client_interpreter"];
 /// The disk and the network of a host outlast its processes.
-const KEYS_OF_MACHINES: [&str; 3] = ["file_system", "disk_bytes", "segment_bytes"];
+const KEYS_OF_MACHINES: [&str; 8] = [
+    "file_system",
+    "disk_bytes",
+    "segment_bytes",
+    "image",
+    "mounts",
+    "user",
+    "working_folder",
+    "stop_signal",
+];
 const KEYS_OF_CLUSTER: [&str; 11] = [
     "clients_ask",
     "trial_cuts",
@@ -98,8 +110,13 @@ fn validate(settings: &Settings, around: &ValidationContext<'_>) -> Vec<KeyProbl
     let max = Program::MAX_NODES;
     match around.nodes {
         Some(nodes) if nodes > max => {
-            let message = format!("each node has real processes: expected at most {max}");
-            problems.push(KeyProblem::new("nodes", message));
+            let message = format!("each host has real processes: expected at most {max} in all");
+            let key = if config.services.is_empty() {
+                "nodes"
+            } else {
+                Services::KEY
+            };
+            problems.push(KeyProblem::new(key, message));
         }
         Some(nodes) => {
             let mut configs = list_choices_of_variables(&config, settings).into_iter();
@@ -185,6 +202,7 @@ fn find_unused_variable(config: &ServerConfig) -> Option<KeyProblem> {
             &own.prepare,
             &own.form,
             own.health.as_slice(),
+            &own.environment,
         ]);
         tables.extend([&own.files, &own.commands]);
     }
@@ -280,11 +298,41 @@ fn check_host(own: &ServerConfig, node: NodeId, nodes: u32) -> Result<HostPlan, 
         check_names_of_commands(own)?;
     }
 
+    check_container(own)?;
     let plan = HostPlan::new(own, node, nodes)?;
+    reject_empty_commands(own, node, &plan)?;
+
     for (name, _) in &own.commands.0 {
         templates.render_command_of_operator(name, NodeId((node.0 + 1) % nodes))?;
     }
     Ok(plan)
+}
+
+/// A condition can leave one of the other commands out on some hosts.
+fn reject_empty_commands(
+    own: &ServerConfig,
+    node: NodeId,
+    plan: &HostPlan,
+) -> Result<(), KeyProblem> {
+    let service = own.services.of_node(node);
+    if service.is_some_and(|one| {
+        one.config
+            .health
+            .as_ref()
+            .is_some_and(|text| text.trim().is_empty())
+    }) {
+        return Err(KeyProblem::new(
+            "health",
+            "expected a command, or no such key",
+        ));
+    }
+
+    let has_only_default = own.processes == [COMMAND_OF_IMAGE];
+    if has_only_default && plan.processes.is_empty() {
+        let message = "the image has no entrypoint and no command: add `processes`";
+        return Err(KeyProblem::new("image", message));
+    }
+    Ok(())
 }
 
 fn declare_effects(config: &ServerConfig, settings: &Settings, effects: &mut Effects<'_>) {

@@ -69,7 +69,15 @@ fn describe_inputs(scenario: &Scenario) -> Option<String> {
 
             let plan = HostPlan::new(&own, node, scenario.nodes).unwrap_or_default();
             let names = config.services.list_names(node.into());
-            let inputs = (names, own.bin, own.environment, plan.prepare, plan.files);
+            let root = (own.image, own.mounts, own.user, own.working_folder);
+            let inputs = (
+                names,
+                own.bin,
+                own.environment,
+                root,
+                plan.prepare,
+                plan.files,
+            );
             text += &format!("{inputs:?}");
         }
     }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use crate::base::keys::{KeyProblem, Settings, quote_input};
 use crate::base::{NodeId, intern};
-use crate::guest::{ServerConfig, Service, Services};
+use crate::guest::{ServerConfig, Service, Services, check_host_name};
 use crate::history::suggest_valid_names;
 use crate::scenario::find_similar_name;
 
-/// The limit of a label in DNS (RFC 1035, 2.3.4).
-const MAX_NAME_BYTES: usize = 63;
+/// `HOST_NAME_MAX` of Linux.
+const MAX_HOSTNAME_BYTES: usize = 64;
 
 pub(super) fn check_services(config: &ServerConfig) -> Result<(), KeyProblem> {
     let services = &config.services;
@@ -87,7 +87,7 @@ fn check_names(services: &Services) -> Result<(), KeyProblem> {
         names.dedup();
 
         for name in names {
-            check_name(&name, false).map_err(|why| blame(service, "", why))?;
+            check_host_name(&name, false).map_err(|why| blame(service, "", why))?;
 
             if let Some(other) = owners.insert(name.to_ascii_lowercase(), service.name) {
                 let message = format!("the service `{other}` also has the name `{name}`");
@@ -97,45 +97,31 @@ fn check_names(services: &Services) -> Result<(), KeyProblem> {
     }
 
     for service in &services.0 {
-        for alias in &service.config.aliases {
-            check_name(alias, true).map_err(|why| blame(service, "aliases", why))?;
+        let aliases = service
+            .config
+            .aliases
+            .iter()
+            .map(|alias| ("aliases", alias));
+        let hostname = service
+            .config
+            .hostname
+            .iter()
+            .map(|name| ("hostname", name));
+
+        for (key, alias) in aliases.chain(hostname) {
+            check_host_name(alias, true).map_err(|why| blame(service, key, why))?;
+            if key == "hostname" && alias.len() > MAX_HOSTNAME_BYTES {
+                let message = format!("expected a name of at most {MAX_HOSTNAME_BYTES} characters");
+                return Err(blame(service, key, message));
+            }
 
             if let Some(owner) = owners.get(&alias.to_ascii_lowercase()) {
                 let message = format!("the service `{owner}` already has the name `{alias}`");
-                return Err(blame(service, "aliases", message));
+                return Err(blame(service, key, message));
             }
         }
     }
     Ok(())
-}
-
-fn check_name(name: &str, is_alias: bool) -> Result<(), String> {
-    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    let is_label = |label: &str| {
-        label.starts_with(|c: char| c.is_ascii_alphanumeric()) && label.chars().all(is_allowed)
-    };
-    let labels = match is_alias {
-        true => name.split('.').collect(),
-        false => vec![name],
-    };
-
-    let lower = name.to_ascii_lowercase();
-    let is_of_client = (lower.strip_prefix('c')).is_some_and(|id| id.parse::<u32>().is_ok());
-
-    let why = if !labels.iter().all(|label| is_label(label)) {
-        "expected a name of letters, digits, `-` and `_`; only `aliases` can have dots"
-    } else if labels.iter().any(|label| label.len() > MAX_NAME_BYTES) {
-        &format!("expected a name of at most {MAX_NAME_BYTES} characters")
-    } else if name.chars().all(|c| c.is_ascii_digit() || c == '.') {
-        "programs would take this name for an address"
-    } else if is_of_client {
-        "the clients have such names"
-    } else if lower == "localhost" {
-        "each host has this name for itself"
-    } else {
-        return Ok(());
-    };
-    Err(format!("{}: {why}", quote_input(name)))
 }
 
 fn check_service(service: &Service, all: &Services) -> Result<(), KeyProblem> {

@@ -8,6 +8,8 @@ use crate::wire::linux::{CLD_EXITED, SIGCHLD, SIGRTMAX};
 use crate::wire::{Errno, Signal, Slot};
 
 pub(crate) const FIRST: Slot = 0;
+/// The id of the main process of a container. Elsewhere, it stands for the parent of orphans.
+pub(crate) const INIT: ThreadId = 1;
 /// Counts the children that have ended, until their parent waits for them.
 pub(crate) const MAX_PROCESSES: usize = 128;
 const MAX_LETTERS: usize = 32;
@@ -37,6 +39,10 @@ pub(crate) struct Member {
     pub(crate) group: ThreadId,
     pub(crate) session: ThreadId,
     pub(crate) real_id: u32,
+    /// The effective user and group.
+    pub(crate) owner: (u32, u32),
+    /// `PR_SET_CHILD_SUBREAPER`
+    pub(crate) adopts_orphans: bool,
     pub(crate) has_ended: bool,
     /// True from `vfork` until the process executes another program.
     pub(crate) holds_parent: bool,
@@ -92,6 +98,13 @@ impl Member {
         self.id != 0 && !self.has_ended
     }
 
+    pub(crate) fn find_visible_parent(&self) -> ThreadId {
+        match self.id {
+            INIT => 0,
+            _ => self.parent.max(INIT),
+        }
+    }
+
     /// `target` is the id of a process, -1 for all, or else the negative id of a group.
     pub(crate) fn is_target(&self, target: i32) -> bool {
         self.id != 0
@@ -114,6 +127,7 @@ impl Family {
             parent: parent.id,
             group: parent.group,
             session: parent.session,
+            owner: parent.owner,
             deadline: Some(0),
             ..Member::default()
         };
@@ -130,9 +144,14 @@ impl Family {
         self.others -= usize::from(slot != FIRST);
         self.changes.count_both();
 
+        let heir = self.find_heir(parent);
+        let mut ended = Vec::from([(parent, id)]);
+
         for member in &mut self.members {
             if member.parent == id {
-                member.parent = 0;
+                member.parent = heir;
+                ended.extend(member.has_ended.then_some((heir, member.id)));
+
                 if member.signal_of_orphan != 0 {
                     member.signals |= to_set(member.signal_of_orphan.into());
                 }
@@ -143,13 +162,26 @@ impl Family {
         }
 
         // Only the parent can learn the status.
-        let signal = Signal {
-            number: SIGCHLD,
-            code: CLD_EXITED,
-            sender: id,
-            value: 0,
-        };
-        let _ = self.send(parent.cast_signed(), signal);
+        for (parent, sender) in ended {
+            let signal = Signal {
+                number: SIGCHLD,
+                code: CLD_EXITED,
+                sender,
+                value: 0,
+            };
+            let _ = self.send(parent.cast_signed(), signal);
+        }
+    }
+
+    /// Returns the nearest process from `ancestor` upwards that adopts orphans, or 0.
+    fn find_heir(&mut self, mut ancestor: ThreadId) -> ThreadId {
+        while let Some(member) = self.find(ancestor) {
+            if member.adopts_orphans {
+                return ancestor;
+            }
+            ancestor = member.parent;
+        }
+        0
     }
 
     pub(crate) fn find(&mut self, id: ThreadId) -> Option<&mut Member> {

@@ -11,6 +11,7 @@ pub(crate) const END: u64 = i32::MAX as u64;
 
 // The offsets in `struct linux_dirent64`, which begins with the inode and the next position.
 const SIZE: usize = 16;
+const TYPE: usize = 18;
 const NAME: usize = 19;
 
 /// Returns the record of a folder.
@@ -70,13 +71,18 @@ pub(crate) fn select_records(
     Some((selected, END))
 }
 
-pub(crate) fn set_inodes(mut records: &mut [u8], find_inode: &dyn Fn(&[u8]) -> Option<u64>) {
+/// `describe` takes the name and the type of an entry, and returns its inode and its type.
+pub(crate) fn describe_entries(
+    mut records: &mut [u8],
+    describe: impl Fn(&[u8], u8) -> Option<(u64, u8)>,
+) {
     while !records.is_empty() {
         let size = u16::from_le_bytes([records[SIZE], records[SIZE + 1]]);
         let (record, rest) = records.split_at_mut(size.into());
 
         let name = record[NAME..].split(|byte| *byte == 0).next();
-        if let Some(inode) = name.and_then(find_inode) {
+        if let Some((inode, kind)) = name.and_then(|name| describe(name, record[TYPE])) {
+            record[TYPE] = kind;
             record[..size_of::<u64>()].copy_from_slice(&inode.to_le_bytes());
         }
         records = rest;

@@ -1,6 +1,7 @@
 //! The logic of the library. It makes no system call, so `tests/native_model.rs` can test it.
 
 pub(crate) mod clock;
+pub(crate) mod credentials;
 pub(crate) mod epoll;
 pub(crate) mod family;
 pub(crate) mod listing;

@@ -7,7 +7,8 @@ use alloc::vec::Vec;
 
 use super::clock::SECOND;
 use super::family::Member;
-use crate::wire::{MEMORY_BYTES, Protocol, USER};
+use crate::wire::root::Mount;
+use crate::wire::{Credentials, Ids, MEMORY_BYTES, Protocol};
 
 pub(crate) const RELEASE: &str = "6.1.0-atropos";
 pub(crate) const VERSION: &str = "#1 SMP";
@@ -58,6 +59,9 @@ pub(crate) struct Facts<'a> {
     pub(crate) affinity: u64,
     /// The soft and the hard limit of each resource.
     pub(crate) limits: &'a [[u64; 2]],
+    pub(crate) credentials: &'a Credentials,
+    /// Only a host with its own root has some. The first one is that root.
+    pub(crate) mounts: &'a [Mount],
 }
 
 pub(crate) enum Content {
@@ -84,6 +88,16 @@ const DETAILS_OF_MOUNTS: &str = "\
     3 1 0:5 / /sys ro,relatime - sysfs sysfs ro\n\
     4 1 0:3 / /dev/shm rw,relatime - tmpfs tmpfs rw\n\
     5 1 0:1 / /atropos rw,relatime - ext4 /dev/sdb1 rw\n";
+const MOUNTS_OF_CONTAINER: &str = "\
+    /dev/sdb1 / ext4 rw,relatime 0 0\n\
+    proc /proc proc rw,relatime 0 0\n\
+    sysfs /sys sysfs ro,relatime 0 0\n\
+    tmpfs /dev/shm tmpfs rw,relatime 0 0\n";
+const DETAILS_OF_CONTAINER: &str = "\
+    1 1 0:1 / / rw,relatime - ext4 /dev/sdb1 rw\n\
+    2 1 0:4 / /proc rw,relatime - proc proc rw\n\
+    3 1 0:5 / /sys ro,relatime - sysfs sysfs ro\n\
+    4 1 0:3 / /dev/shm rw,relatime - tmpfs tmpfs rw\n";
 const INPUT_AND_OUTPUT: &str = "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\n\
     write_bytes: 0\ncancelled_write_bytes: 0\n";
 
@@ -94,7 +108,7 @@ pub(crate) const FILES: &[(&str, Content)] = &[
     ("/proc/filesystems", Fixed("nodev\tsysfs\nnodev\ttmpfs\nnodev\tproc\n\text4\n")),
     ("/proc/loadavg", Computed(|facts| format!("0.00 0.00 0.00 1/100 {}\n", facts.process.id))),
     ("/proc/meminfo", Computed(describe_memory)),
-    ("/proc/mounts", Fixed(MOUNTS)),
+    ("/proc/mounts", Computed(list_mounts)),
     ("/proc/stat", Computed(describe_kernel)),
     ("/proc/uptime", Computed(describe_uptime)),
     ("/proc/version", Computed(|_| format!("Linux version {RELEASE} {VERSION}\n"))),
@@ -109,8 +123,8 @@ pub(crate) const FILES: &[(&str, Content)] = &[
     ("/proc/self/comm", Computed(|facts| format!("{}\n", facts.name))),
     ("/proc/self/io", Fixed(INPUT_AND_OUTPUT)),
     ("/proc/self/limits", Computed(describe_limits)),
-    ("/proc/self/mountinfo", Fixed(DETAILS_OF_MOUNTS)),
-    ("/proc/self/mounts", Fixed(MOUNTS)),
+    ("/proc/self/mountinfo", Computed(describe_mounts)),
+    ("/proc/self/mounts", Computed(list_mounts)),
     ("/proc/self/oom_score_adj", Fixed("0\n")),
     ("/proc/self/stat", Computed(summarize_process)),
     ("/proc/self/statm", Computed(measure_process)),
@@ -136,6 +150,8 @@ pub(crate) const FILES: &[(&str, Content)] = &[
     ("/proc/sys/vm/overcommit_memory", Fixed("1\n")),
     ("/proc/sys/vm/swappiness", Fixed("60\n")),
 
+    ("/sys/class/net/eth0/operstate", Fixed("up\n")),
+    ("/sys/class/net/lo/operstate", Fixed("unknown\n")),
     ("/sys/devices/system/cpu/online", Computed(list_processors)),
     ("/sys/devices/system/cpu/possible", Computed(list_processors)),
     ("/sys/devices/system/cpu/present", Computed(list_processors)),
@@ -251,18 +267,14 @@ fn describe_limits(facts: &Facts<'_>) -> String {
 /// Has 52 fields.
 fn summarize_process(facts: &Facts<'_>) -> String {
     let Member {
-        id,
-        parent,
-        group,
-        session,
-        ..
+        id, group, session, ..
     } = *facts.process;
     let state = if facts.process.has_ended { 'Z' } else { 'R' };
 
     let mut text = format!(
         "{id} ({}) {state} {} {group} {session} 0 -1",
         facts.name,
-        parent.max(1)
+        facts.process.find_visible_parent()
     );
     text += &" 0".repeat(9);
     text += &format!(" 20 0 {} 0 0", facts.threads);
@@ -275,34 +287,91 @@ fn summarize_process(facts: &Facts<'_>) -> String {
     text + &" 0".repeat(27) + "\n"
 }
 
+fn list_mounts(facts: &Facts<'_>) -> String {
+    let [_, mounts @ ..] = facts.mounts else {
+        return MOUNTS.into();
+    };
+
+    mounts
+        .iter()
+        .fold(MOUNTS_OF_CONTAINER.into(), |text, mount| {
+            let [_, name, access, kind, source] = describe_mount(mount);
+            format!("{text}{source} {name} {kind} {access},relatime 0 0\n")
+        })
+}
+
+fn describe_mounts(facts: &Facts<'_>) -> String {
+    let [_, mounts @ ..] = facts.mounts else {
+        return DETAILS_OF_MOUNTS.into();
+    };
+
+    let ids = DETAILS_OF_CONTAINER.lines().count() + 1..;
+    ids.zip(mounts)
+        .fold(DETAILS_OF_CONTAINER.into(), |text, (id, mount)| {
+            let [device, name, access, kind, source] = describe_mount(mount);
+            format!("{text}{id} 1 {device} / {name} {access},relatime - {kind} {source} rw\n")
+        })
+}
+
+/// Returns its device, its path, its access, its file system and its source.
+fn describe_mount(mount: &Mount) -> [String; 5] {
+    let mut name = String::from_utf8_lossy(&mount.name).into_owned();
+    for special in ['\\', ' ', '\t', '\n'] {
+        name = name.replace(special, &format!("\\{:03o}", special as u8));
+    }
+
+    let access = if mount.is_read_only { "ro" } else { "rw" };
+    match !mount.is_shared && !mount.real.is_empty() {
+        true => ["0:3", &name, access, "tmpfs", "tmpfs"],
+        false => ["0:1", &name, access, "ext4", "/dev/sdb1"],
+    }
+    .map(String::from)
+}
+
 fn measure_process(_: &Facts<'_>) -> String {
     let [mapped, resident] = [MAPPED_KIB, RESIDENT_KIB].map(|size| size / PAGE_KIB);
     format!("{mapped} {resident} 0 0 0 {resident} 0\n")
 }
 
 fn describe_process(facts: &Facts<'_>) -> String {
-    let Member { id, parent, .. } = *facts.process;
+    let id = facts.process.id;
     let state = if facts.process.has_ended {
         "Z (zombie)"
     } else {
         "R (running)"
     };
-    let ids = format!("\t{USER}").repeat(4);
+
+    // The fourth id is that for files.
+    let own = facts.credentials;
+    let format_ids =
+        |Ids {
+             real,
+             effective,
+             saved,
+         }| format!("\t{real}\t{effective}\t{saved}\t{effective}");
+    let [users, groups] = [own.users, own.groups].map(format_ids);
+    let further = String::from_iter(own.further_groups.iter().map(|id| format!("{id} ")));
 
     let mut text = format!(
-        "Name:\t{}\nState:\t{state}\nTgid:\t{id}\nPid:\t{id}\nPPid:\t{}\nTracerPid:\t0\nUid:{ids}\n\
-         Gid:{ids}\nFDSize:\t1024\nGroups:\t{USER} \nVmPeak:\t{MAPPED_KIB:8} kB\n\
+        "Name:\t{}\nState:\t{state}\nTgid:\t{id}\nPid:\t{id}\nPPid:\t{}\nTracerPid:\t0\nUid:{users}\n\
+         Gid:{groups}\nFDSize:\t1024\nGroups:\t{further}\nVmPeak:\t{MAPPED_KIB:8} kB\n\
          VmSize:\t{MAPPED_KIB:8} kB\nVmHWM:\t{RESIDENT_KIB:8} kB\nVmRSS:\t{RESIDENT_KIB:8} kB\n\
          VmSwap:\t       0 kB\nThreads:\t{}\n",
         facts.name,
-        parent.max(1),
+        facts.process.find_visible_parent(),
         facts.threads
     );
 
     let signals = SIGNAL_SETS
         .into_iter()
         .zip(facts.signals.into_iter().flatten());
-    let capabilities = ["CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"].map(|name| (name, 0));
+    let capabilities = [
+        ("CapInh", own.inheritable),
+        ("CapPrm", own.permitted),
+        ("CapEff", own.effective),
+        ("CapBnd", own.bounding),
+        ("CapAmb", own.ambient),
+    ];
     for (name, set) in signals.chain(capabilities) {
         text += &format!("{name}:\t{set:016x}\n");
     }
@@ -362,6 +431,8 @@ mod tests {
             signals: None,
             affinity: 1,
             limits: &[],
+            credentials: &Credentials::default(),
+            mounts: &[],
         });
         let fields: Vec<&str> = text.split_whitespace().collect();
 

@@ -70,9 +70,10 @@ impl LocalSocket {
             [] => bind(&mark_name(draw_name().as_bytes())?),
             [0, name @ ..] => bind(&mark_name(name)?),
             path => {
-                let place = Place::locate(AT_FDCWD, path);
-                let result =
-                    folders::change(Change::Create, &[&place], || bind(&encode_path(&place)));
+                let place = Place::locate(AT_FDCWD, path)?;
+                let result = folders::change(Change::Create, [&place], |[place]| {
+                    bind(&encode_path(place))
+                });
                 result.map_err(|error| {
                     if error == Errno::EXIST {
                         Errno::ADDRINUSE
@@ -317,7 +318,7 @@ fn locate_peer(address: &[u8]) -> Result<Vec<u8>> {
         [] => Err(Errno::INVAL),
         [0, name @ ..] => mark_name(name),
         path => {
-            let place = Place::locate(AT_FDCWD, path);
+            let place = Place::locate(AT_FDCWD, path)?.follow()?;
             let file = place.find_status(0)?.identity();
 
             folders::ask_if_writable(file, false).map_err(|_| Errno::NOENT)?;
@@ -461,7 +462,9 @@ fn hide_credentials(credentials: &mut [u8]) {
         return;
     }
 
-    let ids = [groups::hide_real_id(real_id), USER, USER];
+    let peer = groups::find_real_process(real_id);
+    let (user, group) = peer.map_or((USER, USER), |peer| peer.owner);
+    let ids = [peer.map_or(0, |peer| peer.id), user, group];
     let known_bytes = if host::is_simulated() { 12 } else { 4 };
 
     for (byte, hidden) in credentials

@@ -1,0 +1,5 @@
+FROM node:20-slim
+WORKDIR /app
+COPY package.json app.js ./
+RUN npm install
+CMD ["node", "app.js"]

@@ -1,0 +1,2 @@
+CREATE TABLE outbox (id INT PRIMARY KEY);
+CREATE TABLE shipments (id INT PRIMARY KEY);

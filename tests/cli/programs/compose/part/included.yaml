@@ -1,0 +1,4 @@
+services:
+  included:
+    image: tool
+    volumes: ["./service.env:/a:ro"]
