@@ -1,5 +1,6 @@
 //! The paths of a host that has its own root. `wire/root.rs` describes its real files.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use crate::kernel::{self, Errno, Result};
@@ -148,7 +149,45 @@ fn is_of_system(name: &[u8]) -> bool {
 }
 
 fn read_real_link(file: &Resolved) -> Result<Vec<u8>> {
-    kernel::read_link(Anchor::Own.descriptor(), &terminate(&file.real))
+    let read = || kernel::read_link(Anchor::Own.descriptor(), &terminate(&file.real));
+
+    match file.is_shared() {
+        true => remember(|known| &mut known.links, &file.real, read),
+        false => read(),
+    }
+}
+
+/// What a process has learned about shared files, which never change. PostgreSQL looks at
+/// `/etc/localtime` thousands of times a second.
+#[derive(Default)]
+pub(crate) struct SharedFiles {
+    links: Answers<Vec<u8>>,
+    inodes: Answers<Inode>,
+}
+
+/// By the real path.
+type Answers<T> = BTreeMap<Vec<u8>, Result<T>>;
+
+fn remember<T: Clone>(
+    select: fn(&mut SharedFiles) -> &mut Answers<T>,
+    path: &[u8],
+    ask: impl FnOnce() -> Result<T>,
+) -> Result<T> {
+    const MAX_ANSWERS: usize = 256;
+
+    if let Some(known) = with(|process| select(&mut process.shared_files).get(path).cloned()) {
+        return known;
+    }
+
+    let answer = ask();
+    with(|process| {
+        let answers = select(&mut process.shared_files);
+        if answers.len() == MAX_ANSWERS {
+            answers.clear();
+        }
+        answers.insert(path.to_vec(), answer.clone());
+    });
+    answer
 }
 
 /// Returns the path of the folder at which a relative path starts. The real kernel knows where a
@@ -252,7 +291,10 @@ impl Place {
             None => None,
         };
 
-        let describe = |path| request_file(requests::DescribeShared { path });
+        let describe = |path: Vec<u8>| {
+            let ask = || request_file(requests::DescribeShared { path: path.clone() });
+            remember(|known| &mut known.inodes, &path, ask)
+        };
         path.map(describe).transpose()
     }
 

@@ -22,6 +22,7 @@ use crate::model::signals::PendingSignals;
 use crate::model::spin::CallMeter;
 use crate::model::timers::Timers;
 use crate::processes::BorrowedStack;
+use crate::root::SharedFiles;
 use crate::segments::Attachment;
 use crate::system_files::LastSystemFile;
 use crate::threads::{Thread, Threads};
@@ -71,6 +72,7 @@ pub(crate) struct Process {
     pub(crate) read_only_folders: BTreeMap<Identity, Inode>,
     /// `None` once another process may have a copy.
     pub(crate) last_system_file: Option<LastSystemFile>,
+    pub(crate) shared_files: SharedFiles,
     /// The signals for any thread.
     pub(crate) pending_signals: PendingSignals,
     /// The processor time of all threads.
@@ -185,6 +187,7 @@ impl Process {
             real_anchors: Vec::new(),
             read_only_folders: BTreeMap::new(),
             last_system_file: None,
+            shared_files: SharedFiles::default(),
             pending_signals: PendingSignals::default(),
             busy_time: 0,
             borrowed_stack: None,
