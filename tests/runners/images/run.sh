@@ -69,7 +69,7 @@ test_outbox() {
     "$atropos" new servers --compose compose.yaml
 
     "$atropos" sweep servers.toml --for 10m --max-failures 1 --quiet | tee found || true
-    grep -q workload/lost found
+    grep -q " workload: " found
 }
 
 [ $# -gt 0 ] || set -- redis musl postgres etcd outbox
