@@ -168,6 +168,10 @@
     allow(dead_code, unused_imports, unused_macros)
 )]
 
+// Unit tests include examples.
+#[cfg(test)]
+extern crate self as atropos;
+
 pub mod balancing;
 pub mod base;
 mod carriers;
@@ -177,6 +181,7 @@ pub mod clocks;
 pub mod compare;
 mod deprecated;
 pub mod engine;
+mod explore;
 pub mod faults;
 mod guest;
 pub mod history;

@@ -117,6 +117,9 @@ impl Registry {
         let run = |seed, watcher: &mut dyn Watcher| self.run_protocol(scenario, seed, watcher);
 
         let mut outcome = run(seed, watcher);
+        if watcher.requests_system().is_some() {
+            return outcome;
+        }
         judge_failed_start(scenario, &mut outcome, &run, watcher);
 
         if let Some(kind) = &scenario.private().check.report_first {

@@ -4,6 +4,7 @@
 //! then copies bytes that it has just written in pieces. This queue creates each value in its slot.
 
 use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
 use std::mem::ManuallyDrop;
 
 /// A first-in, first-out queue in a ring of slots.
@@ -13,6 +14,13 @@ pub(crate) struct Fifo<T> {
     slots: Vec<Option<T>>,
     head: usize,
     len: usize,
+}
+
+impl<T: Hash> Hash for Fifo<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.len.hash(state);
+        self.iter().for_each(|value| value.hash(state));
+    }
 }
 
 impl<T> Default for Fifo<T> {

@@ -17,6 +17,7 @@ mod distributions;
 mod fate;
 mod fault_hits;
 mod fifo;
+mod fingerprint;
 mod forks;
 mod grouping;
 mod hints;
@@ -52,6 +53,9 @@ pub(crate) use fate::mix_bits;
 pub use fate::{HashRng, LinkRngSeed, NetworkRngSeed};
 pub(crate) use fault_hits::FaultHits;
 pub(crate) use fifo::Fifo;
+#[doc(hidden)]
+pub use fingerprint::Fingerprint;
+pub(crate) use fingerprint::hash_fields;
 pub(crate) use forks::NEWEST_SEARCH;
 pub use forks::{Fork, ForkedSeed};
 pub(crate) use grouping::group_subjects;

@@ -12,7 +12,7 @@ const MAX_SCANNED: usize = 8;
 const MAX_LISTED: usize = 48;
 
 /// The methods have the effect of those of `BTreeMap`.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(crate) struct SortedMap<K, V> {
     /// The keys are in strictly ascending order. The list is empty if there is a `tree`.
     list: Vec<(K, V)>,

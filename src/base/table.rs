@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher, Hash, Hasher};
 
-use super::Digest;
+use super::{Digest, Fingerprint};
 
 /// A hash map without iteration, so that no run can depend on the order of its entries.
 ///
@@ -162,6 +162,15 @@ impl<K: Hash + Eq, V> HashTable<K, V> {
 impl<K: Hash + Eq, V> Default for HashTable<K, V> {
     fn default() -> Self {
         HashTable::new()
+    }
+}
+
+impl<K: Hash, V: Hash> Hash for HashTable<K, V> {
+    /// The order of the entries has no effect.
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let mut entries = Vec::from_iter(self.0.iter().map(Fingerprint::of));
+        Fingerprint::sort(&mut entries);
+        entries.hash(state);
     }
 }
 

@@ -8,7 +8,10 @@ use crate::report::wrap::wrap_text;
 /// Each command is in one group, in the order in which people need them.
 const GROUPS: &[(&str, &[&str])] = &[
     ("Start", &["run", "new", "list", "explain"]),
-    ("Find bugs", &["sweep", "replay", "shrink", "merge"]),
+    (
+        "Find bugs",
+        &["sweep", "replay", "shrink", "explore", "merge"],
+    ),
     ("Measure", &["compare", "placement"]),
     ("Test real code", &["maelstrom", "crash-test", NEW_SERVERS]),
     ("Check recorded histories", &["check", "export"]),

@@ -19,6 +19,7 @@ mod compression;
 mod crash_test;
 mod execution;
 mod exit_code;
+mod explore;
 mod export;
 mod finding;
 mod generate;
@@ -86,6 +87,7 @@ enum Command {
     Merge(merge::MergeArguments),
     Replay(replay::ReplayArguments),
     Shrink(shrink::ShrinkArguments),
+    Explore(explore::ExploreArguments),
     Maelstrom(maelstrom::MaelstromArguments),
     CrashTest(crash_test::CrashTestArguments),
     Check(check::CheckArguments),
@@ -254,6 +256,7 @@ impl Command {
             Command::Merge(args) => args.json,
             Command::Replay(args) => args.has_machine_readable_output(),
             Command::Shrink(args) => args.json,
+            Command::Explore(args) => args.json,
             Command::Maelstrom(args) => args.prints_json(),
             Command::CrashTest(args) => args.json,
             Command::Check(args) => args.json,
@@ -275,6 +278,7 @@ fn execute_command(command: &Command, session: &mut CommandContext) -> Result<()
         Command::Merge(args) => return merge::merge_shards(args, session),
         Command::Replay(args) => return replay::replay_seed(args, session),
         Command::Shrink(args) => return shrink::shrink_failure(args, session),
+        Command::Explore(args) => return explore::explore_scenario(args, session),
         Command::Maelstrom(args) => return maelstrom::test_program(args, session),
         Command::CrashTest(args) => return crash_test::test_crashes(args, session),
         Command::Check(args) => return check::check_history_file(args, session),

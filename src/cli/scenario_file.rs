@@ -85,7 +85,7 @@ pub(super) fn load_scenario_and_files(
 }
 
 /// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if no contestant runs it.
-fn read_scenario_and_files(
+pub(super) fn read_scenario_and_files(
     protocols: &[ProtocolSpec],
     argument: &str,
     set: &[String],
@@ -216,15 +216,25 @@ pub(super) fn load_scenario_from_text(
     text: &str,
     set: &[String],
 ) -> Result<Scenario> {
-    let reader = create_reader(protocols)
-        .set(set)
-        .opener(&open_referenced_file);
-    let scenario = read_scenario_text(protocols, path, text.as_bytes(), |source| {
-        reader.read(source)
-    })?;
+    let scenario = read_scenario_from_text(protocols, path, text, set)?;
     print_warnings([&scenario]);
 
     Ok(scenario)
+}
+
+pub(super) fn read_scenario_from_text(
+    protocols: &[ProtocolSpec],
+    path: &Path,
+    text: &str,
+    set: &[String],
+) -> Result<Scenario> {
+    let reader = create_reader(protocols)
+        .set(set)
+        .opener(&open_referenced_file);
+
+    read_scenario_text(protocols, path, text.as_bytes(), |source| {
+        reader.read(source)
+    })
 }
 
 /// Fails if no node could start. Only commands that run the scenario may call this function,

@@ -452,6 +452,16 @@ impl<P: Process> EngineState<P> {
             observer.on_transmit(self.env.now, link, until);
         }
 
+        let order = self
+            .env
+            .pinner
+            .as_mut()
+            .and_then(|pinner| pinner.order.as_mut());
+        if let Some(order) = order {
+            let arrivals = order.list_arrivals(link, self.env.now);
+            return self.send_at_steps(link, &arrivals, &event, observer);
+        }
+
         // A fault with the key `nth` also counts the messages that the network loses.
         let effect = self.env.select_message_effect(link, event.kind());
 
@@ -485,7 +495,7 @@ impl<P: Process> EngineState<P> {
     }
 
     #[cold]
-    fn drop_sent_message(
+    pub(super) fn drop_sent_message(
         &mut self,
         link: LinkId,
         event: &Event<P>,
@@ -582,11 +592,19 @@ impl<P: Process> EngineState<P> {
             &self.env.disk.sync,
             &mut draws,
             |journal, takes| {
+                let end = match self
+                    .env
+                    .pinner
+                    .as_ref()
+                    .and_then(|pinner| pinner.order.as_ref())
+                {
+                    Some(order) => order.find_end_of_sync(node, journal, self.env.now),
+                    None => self.env.now + takes,
+                };
+
                 let slot = self.events.reserve();
                 let sequence = self.env.queue.take_sequence_number();
-                self.env
-                    .queue
-                    .push(self.env.now + takes, sequence, slot.number);
+                self.env.queue.push(end, sequence, slot.number);
                 slot.fill(Event::SyncEnd {
                     node,
                     journal,

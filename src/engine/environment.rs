@@ -15,6 +15,7 @@ use super::injections::InjectionLog;
 use super::journal_sizes::CompactionsByJournal;
 use super::moments::{CriticalMomentFault, select_moment_bit};
 use super::node::SentMessageCounter;
+use super::order::PinnedOrder;
 use super::pins::{DrawPurpose, Pinner, Pins};
 use super::queue::EventQueue;
 use super::timers::Timers;
@@ -284,6 +285,11 @@ impl Environment {
         }
 
         purpose.select_stream(owner)
+    }
+
+    #[inline(always)]
+    pub(super) fn find_order(&self) -> Option<&PinnedOrder> {
+        self.pinner.as_ref()?.order.as_ref()
     }
 
     pub(super) fn pin_timing(&mut self, pins: &Pins, faults_end: SimTime) {

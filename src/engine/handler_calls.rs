@@ -85,7 +85,7 @@ impl fmt::Display for HandlerCall {
 
 /// The call lasts until this value is dropped.
 #[must_use]
-pub(super) struct RunningHandler(());
+pub(crate) struct RunningHandler(());
 
 impl RunningHandler {
     #[inline(always)]
@@ -97,7 +97,7 @@ impl RunningHandler {
     }
 
     #[inline(always)]
-    pub(super) fn enter_with_kind<K: Into<String>>(
+    pub(crate) fn enter_with_kind<K: Into<String>>(
         handler: &'static str,
         place: impl Into<Address>,
         at: SimTime,

@@ -6,7 +6,7 @@
 use super::core::{EngineState, Route};
 use super::environment::SendPath;
 use super::event::{CriticalMomentNodes, Event, FaultEvent, report_unexpected_kind};
-use super::node::{DelayedOutput, DelayedOutputs, NodeState};
+use super::node::{DelayedOutput, DelayedOutputs, NodeState, is_released};
 use super::observer::{Happening, Observer, ResumedCause};
 use super::pins::DrawPurpose;
 use crate::base::keys::Moment;
@@ -38,9 +38,8 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     #[inline(always)]
     fn find_write_barrier(&mut self) -> (Ticket, &mut DelayedOutputs<P>) {
         let writes = self.core.nodes[self.node.index()].writes.get_or_init();
-        let &(newest, _) = writes
-            .barrier
-            .back()
+        let newest = writes
+            .find_newest_awaited_write()
             .expect("an effect waits for at least one write");
         (newest, &mut writes.delayed)
     }
@@ -53,30 +52,15 @@ impl<P: Process, O: Observer<P>> NodeOutputHandler<'_, P, O> {
     ) -> (Ticket, WriteSlot<'_, P::Record>) {
         let NodeState { flags, writes, .. } = &mut self.core.nodes[self.node.index()];
         let writes = writes.get_or_init();
-        let ticket = Ticket(writes.next_ticket);
-        writes.next_ticket += 1;
 
         if !flags.writes_need_sync {
-            writes.instant_writes += 1;
             flags.has_instant_writes = true;
-            return (ticket, writes.disk.reserve_durable_write(journal));
+            return writes.begin_instant_write(journal);
         }
 
         flags.has_unsynced_writes = true;
-
-        if barrier {
-            debug_assert!(
-                writes.barrier.back().is_none_or(|(last, _)| *last < ticket),
-                "tickets increase"
-            );
-            writes.barrier.push_back((ticket, false));
-            flags.has_write_barrier = true;
-        }
-
-        let slot = writes
-            .disk
-            .reserve_write(self.core.env.now, journal, ticket);
-        (ticket, slot)
+        flags.has_write_barrier |= barrier;
+        writes.begin_write(self.core.env.now, journal, barrier)
     }
 
     /// Sends a response past the write barrier.
@@ -115,13 +99,13 @@ impl<P: Process> EngineState<P> {
     ) {
         let state = &mut self.nodes[node.index()];
         let writes = state.writes.get_or_init();
-        let oldest_write = writes.barrier.front().map(|(ticket, _)| *ticket);
+        let oldest_write = writes.find_oldest_awaited_write();
         state.flags.has_write_barrier = oldest_write.is_some();
 
         // While the list is outside the engine, routing can borrow a message that is still in it.
         let mut delayed = std::mem::take(&mut writes.delayed);
         while let Some((write, output)) = delayed.front()
-            && oldest_write.is_none_or(|oldest| *write < oldest)
+            && is_released(*write, oldest_write)
         {
             match *output {
                 DelayedOutput::Observation(ref observation) => {
@@ -472,7 +456,12 @@ impl<P: Process, O: Observer<P>> ClientHost<P> for ClientOutputHandler<'_, P, O>
 
     #[inline]
     fn set_timer(&mut self, timer: ClientTimer, after: SimDuration) {
-        let deadline = self.core.env.now + after;
+        let env = &self.core.env;
+        let deadline = match env.find_order() {
+            Some(order) => order.find_deadline(self.client.into(), &timer, env.now),
+            None => env.now + after,
+        };
+
         let sequence = self.core.env.queue.take_sequence_number();
         let (index, must_push) = self.core.env.clients[self.client.index()]
             .timers

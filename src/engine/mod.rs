@@ -61,10 +61,12 @@ mod host;
 mod injections;
 mod inspection;
 mod journal_sizes;
+mod lone_node;
 mod lost_messages;
 mod moments;
 mod node;
 mod observer;
+mod order;
 mod pins;
 mod queue;
 mod slab;
@@ -79,19 +81,24 @@ pub use counters::{COUNTERS, CounterSpec, Counters};
 pub(crate) use fault_effects::{CommandTimeout, MissingEffect};
 pub(crate) use faults::ExceededMaxDown;
 pub(crate) use final_state::Power;
-pub(crate) use handler_calls::{HandlerCall, HandlerCalls};
+pub(crate) use handler_calls::{HandlerCall, HandlerCalls, RunningHandler};
 pub use injections::InjectionLog;
 pub(crate) use injections::{InjectedFault, RoutedMessage};
 pub(crate) use journal_sizes::{JournalSize, MeasuredJournal};
+pub(crate) use lone_node::{ArmedTimers, LoneNode, NodeOutputs, NodeStarter, Uses};
 #[doc(hidden)]
 pub use lost_messages::LossCause;
+pub(crate) use node::DelayedOutput;
 pub use observer::{DiskFaultEffect, Happening, Observer, ResumedCause};
+pub(crate) use order::{
+    DOWNTIME, Deed, KeptWrites, NumberedMessage, OrderedStep, find_time_of_step, restart_draws,
+};
 #[doc(hidden)]
 pub use pins::Pins;
 pub(crate) use pins::{DrawPurpose, ModelRun, Pin, PinSubject, PinnedOperation};
 pub(crate) use queue::EventQueue;
 pub use world::World;
-pub(crate) use world::{AddedSettings, LAST_TIME, NodeConfig, Step};
+pub(crate) use world::{AddedSettings, LAST_TIME, NodeConfig, Step, select_config};
 
 #[allow(deprecated)]
 pub use crate::deprecated::DiskTrouble;

@@ -2,10 +2,13 @@
 
 use std::collections::VecDeque;
 
+use super::order::KeptWrites;
 use super::timers::{NodeClock, Timers};
-use crate::base::{ClientId, DiskError, FaultHits, Fifo, NodeId, SimDuration, SimTime, Ticket};
+use crate::base::{
+    ClientId, DiskError, FaultHits, Fifo, JournalId, NodeId, SimDuration, SimTime, Ticket,
+};
 use crate::process::{Process, RequestId};
-use crate::storage::Disk;
+use crate::storage::{Disk, LostWriteCounts, WriteSlot};
 
 /// `NodeState` fits into one cache line, because rarely used state is allocated separately.
 #[derive(Clone, Debug)]
@@ -100,9 +103,7 @@ impl<P: Process> NodeState<P> {
         }
 
         if let Some(writes) = self.writes.as_mut() {
-            writes.barrier.clear();
-            writes.delayed.clear();
-            writes.completed.clear();
+            writes.clear_volatile_state();
         }
     }
 }
@@ -194,7 +195,7 @@ pub(super) type DelayedOutputs<P> = Fifo<(Ticket, DelayedOutput<P>)>;
 /// As in an event, no padding precedes a payload.
 #[derive(Clone, Debug)]
 #[repr(u64)]
-pub(super) enum DelayedOutput<P: Process> {
+pub(crate) enum DelayedOutput<P: Process> {
     Message {
         message: P::Message,
         to: NodeId,
@@ -220,7 +221,84 @@ impl<P: Process> Default for DiskWrites<P> {
     }
 }
 
+/// An output that has waited for `write` leaves once all earlier writes of the barrier are durable.
+#[inline(always)]
+pub(super) fn is_released(write: Ticket, oldest_awaited: Option<Ticket>) -> bool {
+    oldest_awaited.is_none_or(|oldest| write < oldest)
+}
+
 impl<P: Process> DiskWrites<P> {
+    /// If `barrier` is set, later outputs wait for the write.
+    #[inline(always)]
+    pub(super) fn begin_write(
+        &mut self,
+        now: SimTime,
+        journal: JournalId,
+        barrier: bool,
+    ) -> (Ticket, WriteSlot<'_, P::Record>) {
+        let ticket = self.take_ticket();
+
+        if barrier {
+            debug_assert!(
+                self.barrier.back().is_none_or(|(last, _)| *last < ticket),
+                "tickets increase"
+            );
+            self.barrier.push_back((ticket, false));
+        }
+        (ticket, self.disk.reserve_write(now, journal, ticket))
+    }
+
+    #[inline(always)]
+    pub(super) fn begin_instant_write(
+        &mut self,
+        journal: JournalId,
+    ) -> (Ticket, WriteSlot<'_, P::Record>) {
+        self.instant_writes += 1;
+        (self.take_ticket(), self.disk.reserve_durable_write(journal))
+    }
+
+    #[inline(always)]
+    fn take_ticket(&mut self) -> Ticket {
+        self.next_ticket += 1;
+        Ticket(self.next_ticket - 1)
+    }
+
+    /// Returns the oldest one whose result the process has not received.
+    #[inline(always)]
+    pub(super) fn take_instant_write(&mut self) -> Ticket {
+        let ticket = Ticket(self.next_ticket - self.instant_writes);
+        self.instant_writes -= 1;
+        ticket
+    }
+
+    /// A new output waits for this one.
+    #[inline(always)]
+    pub(super) fn find_newest_awaited_write(&self) -> Option<Ticket> {
+        self.barrier.back().map(|(ticket, _)| *ticket)
+    }
+
+    #[inline(always)]
+    pub(super) fn find_oldest_awaited_write(&self) -> Option<Ticket> {
+        self.barrier.front().map(|(ticket, _)| *ticket)
+    }
+
+    /// The end of a process discards the outputs that wait for a write.
+    pub(super) fn clear_volatile_state(&mut self) {
+        self.barrier.clear();
+        self.delayed.clear();
+        self.completed.clear();
+    }
+
+    /// A journal without an entry in `kept` loses all unsynced writes.
+    pub(super) fn crash_disk(&mut self, kept: &[KeptWrites]) -> LostWriteCounts {
+        let mut kept = kept.iter().copied();
+
+        self.disk.crash(&mut |_| {
+            let next = kept.next().unwrap_or_default();
+            (next.whole, next.is_next_torn)
+        })
+    }
+
     /// Removes `ticket` and all other failed writes from the barrier. Returns the number of
     /// outputs that precede these writes. The caller must discard the later outputs.
     #[cold]

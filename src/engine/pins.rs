@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use super::order::{OrderedStep, PinnedOrder, restart_draws};
 use crate::base::keys::choices;
 use crate::base::{
     Address, ClientId, LinkId, NodeId, RandomStreamId, Seed, SimDuration, SimTime, SortIndirectly,
@@ -24,6 +25,8 @@ pub struct Pins {
     pub(crate) values: Vec<Pin>,
     /// A run with a model ignores `values`.
     pub(crate) model: Option<ModelRun>,
+    /// It decides the time of each event, so the other pins have no effect.
+    pub(crate) order: Option<Vec<OrderedStep>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -85,7 +88,7 @@ impl DrawPurpose {
 
 impl Pins {
     pub(crate) fn is_empty(&self) -> bool {
-        self.operations.is_empty() && self.values.is_empty() && self.model.is_none()
+        *self == Pins::default()
     }
 }
 
@@ -186,6 +189,7 @@ pub(super) struct Pinner {
     model: Option<ModelRun>,
     subjects: BTreeMap<PinSubject, SubjectState>,
     log: Option<TimingLog>,
+    pub(super) order: Option<PinnedOrder>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -229,6 +233,7 @@ impl Pinner {
             model: pins.model.clone(),
             subjects,
             log: records.then(TimingLog::default),
+            order: pins.order.as_deref().map(PinnedOrder::new),
         }
     }
 
@@ -292,6 +297,7 @@ impl Pinner {
         let stream = purpose.select_stream(owner);
         let own = draws.find_stream_state(stream);
         let pinned = match &self.model {
+            _ if self.order.is_some() => Some(restart_draws(stream).state()),
             Some(model) => model
                 .find_nearest(&subject, now, 0)
                 .filter(|nearest| state.follow(nearest))

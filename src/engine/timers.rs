@@ -429,11 +429,16 @@ impl<P: Process> EngineState<P> {
         let reading = own.clock.calculate_clock_reading(self.env.now) + after;
 
         // A slow or stopped clock may have shown its current reading for some time.
-        let deadline = own
+        let mut deadline = own
             .clock
             .find_time_of_clock_reading(reading)
             .max(self.env.now);
-        self.env.counters.timers_skewed += u64::from(deadline != self.env.now + after);
+
+        match self.env.find_order() {
+            Some(order) => deadline = order.find_deadline(node.into(), &timer, self.env.now),
+            None => self.env.counters.timers_skewed += u64::from(deadline != self.env.now + after),
+        }
+
         let (index, must_push) = timers.set(timer, deadline, sequence);
         own.store_timer_deadline_on_node_clock(index, reading);
 

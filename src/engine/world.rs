@@ -19,7 +19,7 @@ use super::timers::PoppedTimer;
 use crate::base::keys::{Moment, Settings};
 use crate::base::{
     Address, ClientId, Digest, Draw, Fork, JournalId, LinkId, NodeId, Probability, RandomStreamId,
-    SimDuration, SimTime, Ticket, cold_path, prefetch_memory,
+    SimDuration, SimTime, cold_path, prefetch_memory,
 };
 use crate::network::Loss;
 use crate::process::{
@@ -68,7 +68,7 @@ impl<P: Process> fmt::Debug for AddedSettings<P> {
 }
 
 /// Returns the configuration of `node` if it starts at the time `now`.
-pub(super) fn select_config<'a, C>(
+pub(crate) fn select_config<'a, C>(
     default: &'a C,
     all: &'a [NodeConfig<C>],
     node: NodeId,
@@ -252,6 +252,11 @@ impl<P: Process, C: Client<P>> World<P, C> {
     /// Call this function after `record_injections`. `faults_end` is the time of the healing.
     pub(crate) fn pin_timing(&mut self, pins: &Pins, faults_end: SimTime) {
         self.core.env.pin_timing(pins, faults_end);
+
+        if pins.order.is_some() {
+            self.clients.iter_mut().for_each(C::await_orders);
+            self.core.begin_pinned_order();
+        }
     }
 
     /// Also ends all pins, because clients must follow their random workload in extra time.
@@ -677,13 +682,20 @@ impl<P: Process, C: Client<P>> World<P, C> {
             }
             Event::Start { node } => self.start_node(node, BootKind::First, observer),
             Event::StartClient { client } => {
+                let order = self.core.env.find_order();
+                let operation = order.and_then(|order| order.find_operation(client, time));
+
                 let mut host = ClientOutputHandler {
                     core: &mut self.core,
                     observer,
                     client,
                 };
                 let _running = RunningHandler::enter("start", client, time);
-                self.clients[client.index()].start(&mut host);
+                let client = &mut self.clients[client.index()];
+                match operation {
+                    Some(name) => client.start_ordered_operation(&name, &mut host),
+                    None => client.start(&mut host),
+                }
             }
             Event::Fault(FaultEvent::Closed { from, to }) => {
                 self.deliver_notice_of_exit(from, to, observer);
@@ -1087,8 +1099,7 @@ impl<P: Process, C> World<P, C> {
         loop {
             let NodeState { flags, writes, .. } = &mut host.core.nodes[node.index()];
             let writes = writes.get_or_init();
-            let ticket = Ticket(writes.next_ticket - writes.instant_writes);
-            writes.instant_writes -= 1;
+            let ticket = writes.take_instant_write();
             flags.has_instant_writes = writes.instant_writes > 0;
 
             process.on_durable(ticket, Ok(()), &mut host);

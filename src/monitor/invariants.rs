@@ -1,10 +1,11 @@
 //! A monitor that consists of functions, one for each invariant or counter.
 
 use std::fmt;
+use std::hash::Hash;
 
 use super::{Evidence, Monitor, ObservationId, Subject, Violations};
 use crate::base::keys::CheckSpec;
-use crate::base::{NodeId, SimTime};
+use crate::base::{Fingerprint, NodeId, SimTime};
 
 /// Checks invariants that are each a name and a function.
 ///
@@ -42,7 +43,7 @@ use crate::base::{NodeId, SimTime};
 /// assert_eq!(monitor.violation("one-leader").unwrap().detail, "n0 and n2 lead term 7");
 /// ```
 pub struct Invariants<O> {
-    invariants: Vec<(CheckSpec, Box<InvariantFunction<O>>)>,
+    invariants: Vec<(CheckSpec, Box<dyn Invariant<O>>)>,
     counters: Vec<Counter<O>>,
     /// The number of crashes of each node. The list ends at the last node that has crashed.
     crashes: Vec<u64>,
@@ -50,7 +51,45 @@ pub struct Invariants<O> {
 }
 
 /// The function of an invariant, together with its state.
-type InvariantFunction<O> = dyn FnMut(Origin, &O) -> Result<(), Evidence>;
+trait Invariant<O> {
+    fn check(&mut self, origin: Origin, event: &O) -> Result<(), Evidence>;
+
+    fn copy(&self) -> Box<dyn Invariant<O>> {
+        panic!("to explore a `protocol!`, give it the section `explore = true;`")
+    }
+
+    fn add_to_fingerprint(&self, _: &mut Fingerprint) {}
+}
+
+impl<O, F: FnMut(Origin, &O) -> Result<(), Evidence>> Invariant<O> for F {
+    fn check(&mut self, origin: Origin, event: &O) -> Result<(), Evidence> {
+        self(origin, event)
+    }
+}
+
+struct ExploredInvariant<O, State, Violation> {
+    holds: fn(&mut State, Origin, &O) -> Result<(), Violation>,
+    state: State,
+}
+
+impl<O: 'static, State, Violation> Invariant<O> for ExploredInvariant<O, State, Violation>
+where
+    State: Clone + Hash + 'static,
+    Violation: Into<Evidence> + 'static,
+{
+    fn check(&mut self, origin: Origin, event: &O) -> Result<(), Evidence> {
+        (self.holds)(&mut self.state, origin, event).map_err(Into::into)
+    }
+
+    fn copy(&self) -> Box<dyn Invariant<O>> {
+        let state = self.state.clone();
+        Box::new(ExploredInvariant { state, ..*self })
+    }
+
+    fn add_to_fingerprint(&self, fingerprint: &mut Fingerprint) {
+        self.state.hash(fingerprint);
+    }
+}
 
 struct Counter<O> {
     name: &'static str,
@@ -59,7 +98,7 @@ struct Counter<O> {
 }
 
 /// Says which node has reported an observation, and when.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Origin {
     /// The node that has called `ctx.observe`.
     pub node: NodeId,
@@ -120,6 +159,47 @@ impl<O> Invariants<O> {
         self
     }
 
+    /// Like [`Self::with_invariant`], for a protocol that `atropos explore` can explore.
+    #[must_use]
+    pub fn with_explored_invariant<State, Violation>(
+        mut self,
+        check: CheckSpec,
+        holds: fn(&mut State, Origin, &O) -> Result<(), Violation>,
+    ) -> Self
+    where
+        O: 'static,
+        State: Default + Clone + Hash + 'static,
+        Violation: Into<Evidence> + 'static,
+    {
+        let state = State::default();
+        self.invariants
+            .push((check, Box::new(ExploredInvariant { holds, state })));
+        self.violations.names.push(check.name);
+        self
+    }
+
+    /// The copy has no counters, because they decide nothing.
+    pub(crate) fn copy_states(&self) -> Self {
+        let invariants = self.invariants.iter();
+
+        Invariants {
+            invariants: invariants
+                .map(|(check, own)| (*check, own.copy()))
+                .collect(),
+            counters: Vec::new(),
+            crashes: self.crashes.clone(),
+            violations: self.violations.clone(),
+        }
+    }
+
+    pub(crate) fn fingerprint_states(&self) -> Fingerprint {
+        let mut fingerprint = Fingerprint::of(&self.crashes);
+        for (_, invariant) in &self.invariants {
+            invariant.add_to_fingerprint(&mut fingerprint);
+        }
+        fingerprint
+    }
+
     /// Adds a counter to the results of a run. The counter begins at 0, and `update` receives it
     /// with each observation.
     #[must_use]
@@ -156,8 +236,10 @@ impl<O> Monitor<O> for Invariants<O> {
             id: ObservationId::current(),
         };
 
-        for (check, holds) in &mut self.invariants {
-            let result = holds(origin, event).map_err(|evidence| evidence.with_nodes([node]));
+        for (check, invariant) in &mut self.invariants {
+            let result = invariant
+                .check(origin, event)
+                .map_err(|evidence| evidence.with_nodes([node]));
             self.violations.record(at, *check, result);
         }
 

@@ -10,7 +10,7 @@ use super::{
     Violations, ensure,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{Digest, HashTable, NodeId, PushInPlace, SimTime};
+use crate::base::{Digest, HashTable, NodeId, PushInPlace, SimTime, hash_fields};
 
 /// The role of a node in a protocol with elections.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -111,11 +111,13 @@ pub struct LogMonitors {
     unreported: Vec<UnreportedEntry>,
 }
 
+hash_fields!(LogMonitors { logs, invariants, violations, may_lose_commits, unreported } without { events, election, earlier });
+
 /// The last entry of a snapshot, if a crash has discarded the reports of this entry.
 ///
 /// The only voter of a cluster appends, commits and compacts an entry in one handler. Its reports
 /// wait for the sync of all these writes, but the snapshot can survive a crash before that sync.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct UnreportedEntry {
     index: u64,
     term: u64,
@@ -437,7 +439,7 @@ pub(super) trait Invariant: Default {
 
 macro_rules! invariants {
     ($($field:ident: $invariant:ident),+ $(,)?) => {
-        #[derive(Clone, Debug)]
+        #[derive(Clone, Hash, Debug)]
         pub(super) struct Invariants {
             $(pub(super) $field: $invariant),+
         }
@@ -469,7 +471,7 @@ invariants! {
     one_pending_membership_change: OnePendingMembershipChange,
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct ElectionSafety {
     leaders: HashTable<u64, NodeId>,
 }
@@ -503,7 +505,7 @@ impl Invariant for ElectionSafety {
     }
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct LogMatching {
     /// `first[i - 1]` is the first entry that a node appended at index `i`. Most indices never get
     /// another entry.
@@ -513,7 +515,7 @@ pub(super) struct LogMatching {
 }
 
 /// An entry, and the first node that appended an entry with its index and term.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct FirstHolder {
     entry: ObservedEntry,
     node: NodeId,
@@ -598,7 +600,7 @@ fn describe_different_logs(
 ///
 /// Leaders may report a commit late, so the check also compares the commit with the logs of later
 /// leaders.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct LeaderCompleteness {
     /// `committed[i - 1]` is the entry at index `i`. Terms never decrease along the committed log.
     /// An entry is `None` if the leader has it only inside a snapshot.
@@ -607,7 +609,7 @@ pub(super) struct LeaderCompleteness {
     leaders: Vec<(u64, NodeId)>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct CommittedEntry {
     prefix: u64,
     /// `term` is the lowest term in which a leader reported the entry as committed.
@@ -760,7 +762,7 @@ impl LeaderCompleteness {
     }
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct LeaderAppendOnly;
 
 impl Invariant for LeaderAppendOnly {
@@ -799,7 +801,7 @@ impl Invariant for LeaderAppendOnly {
 }
 
 /// The check ignores entries that were committed in a later term than the term of the node.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct CommitDurability;
 
 impl Invariant for CommitDurability {
@@ -830,7 +832,7 @@ impl Invariant for CommitDurability {
 }
 
 /// Two uncommitted membership changes can have disjoint majorities (Ongaro's dissertation, §4.1).
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct OnePendingMembershipChange {
     /// For each node, the indices of the membership changes in its log, in ascending order.
     changes: Vec<Vec<u64>>,
@@ -890,7 +892,7 @@ impl Invariant for OnePendingMembershipChange {
     }
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct NodeLog {
     /// The term of the node's latest `Role` event. It survives a restart.
     term: u64,
@@ -904,7 +906,7 @@ pub(super) struct NodeLog {
     entries: Vec<ObservedEntry>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) struct ObservedEntry {
     term: u64,
     /// `prefix` is a hash of the log up to this entry.

@@ -296,6 +296,13 @@ pub struct Violations {
     ignores_others: bool,
 }
 
+/// An exploration ends at the first violation, so the states that it compares have none.
+impl std::hash::Hash for Violations {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        self.found.len().hash(state);
+    }
+}
+
 impl Violations {
     /// The results of a run list `checks` even without a violation.
     pub fn new(checks: &[CheckSpec]) -> Self {

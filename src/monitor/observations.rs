@@ -19,7 +19,7 @@ thread_local! {
 }
 
 /// The position of an observation in the recording of a run.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct ObservationId(pub(crate) usize);
 
 impl ObservationId {
@@ -78,6 +78,11 @@ impl ObservationId {
 /// ```
 #[derive(Clone, Debug)]
 pub struct Observations<O>(Vec<(ObservationId, NodeId, O)>);
+
+/// Only a run that records a timeline keeps any, and they decide nothing.
+impl<O> std::hash::Hash for Observations<O> {
+    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
+}
 
 impl<O> Default for Observations<O> {
     fn default() -> Self {

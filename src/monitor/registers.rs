@@ -9,7 +9,7 @@ use super::{
     ensure,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{HashTable, NodeId, SimTime, pluralize};
+use crate::base::{HashTable, NodeId, SimTime, hash_fields, pluralize};
 
 /// An incarnation lasts from the start of a node to its next crash.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -146,10 +146,12 @@ pub struct RegisterMonitors {
     earlier: Observations<RegisterEvent>,
 }
 
+hash_fields!(RegisterMonitors { write_quorum, replicas, values, writes, answered, violations } without { write_log, earlier });
+
 /// The `Tagged` and `Holds` events of a run.
 pub(crate) type WriteLog = Arc<Mutex<Vec<RegisterEvent>>>;
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 struct ReplicaTags {
     /// The tag of each register. During a recovery, these are the tags from before the restart.
     tags: BTreeMap<u32, Tag>,

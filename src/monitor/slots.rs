@@ -8,7 +8,7 @@ use super::{
     Role, StateEvent, Violations, list_usual_disruptions,
 };
 use crate::base::keys::CheckSpec;
-use crate::base::{Ballot, HashTable, NodeId, SimTime};
+use crate::base::{Ballot, HashTable, NodeId, SimTime, hash_fields};
 use crate::concat_slices;
 
 /// The observations of Paxos nodes that [`SlotMonitors`] checks.
@@ -131,7 +131,9 @@ pub struct SlotMonitors {
     earlier_as_log: Observations<LogEvent>,
 }
 
-#[derive(Clone, Default, Debug)]
+hash_fields!(SlotMonitors { slots, promises, slot_promises, promises_by_slot, starts, safety, equality, violations } without { counter, ballots_led, earlier, earlier_as_log });
+
+#[derive(Clone, Hash, Default, Debug)]
 struct SlotState {
     /// `chosen` has the chosen value, and the lowest known ballot in which it was chosen.
     chosen: Option<(Ballot, u64)>,
@@ -142,7 +144,7 @@ struct SlotState {
 }
 
 /// Most slots have only one ballot, which needs no allocation.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 struct SlotVotes {
     first: Option<BallotAcceptances>,
     later: Vec<BallotAcceptances>,
@@ -165,7 +167,7 @@ impl SlotVotes {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct BallotAcceptances {
     ballot: Ballot,
     value: u64,
@@ -455,7 +457,7 @@ fn find_acceptance(
     })
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct AcceptorStart {
     at: SimTime,
     /// The slot of the last promise that the acceptor has recovered.

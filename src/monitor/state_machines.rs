@@ -5,7 +5,7 @@ use super::{Evidence, LogEvent, Observations};
 use crate::base::keys::CheckSpec;
 use crate::base::{NodeId, PushInPlace, SimTime, pluralize};
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct StateMachineSafety {
     /// For each log index, stores the term, the hash and the node of the first applied command.
     applied: Vec<Option<(u64, u64, NodeId)>>,
@@ -121,7 +121,7 @@ fn describe_different_commands(
         .with_clash(applied)
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct ReplicaEquality {
     /// For each log index, stores the first reported state and the node that reported this state.
     states: Vec<Option<(u64, NodeId)>>,

@@ -100,6 +100,27 @@ pub trait Client<P: Process> {
         None
     }
 
+    /// If false, the answer of an exploration assumes what the client has read and drawn.
+    #[doc(hidden)]
+    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = false;
+
+    /// Precedes the start if an exploration or `[pinned_order]` chooses the operations.
+    #[doc(hidden)]
+    fn await_orders(&mut self) {}
+
+    /// Names each operation that the client `id` could start now.
+    #[doc(hidden)]
+    fn list_operations(&self, id: ClientId) -> Vec<String> {
+        let _ = id;
+        Vec::new()
+    }
+
+    /// Has no effect unless [`Self::list_operations`] has `name`.
+    #[doc(hidden)]
+    fn start_ordered_operation(&mut self, name: &str, ctx: &mut ClientContext<P>) {
+        let _ = (name, ctx);
+    }
+
     /// The longest time that one operation has waited because of nodes that never serve clients.
     #[doc(hidden)]
     fn longest_detour(&self) -> SimDuration {

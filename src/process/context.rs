@@ -176,11 +176,11 @@ pub struct HostStop {
 }
 
 /// Identifies one run of a handler. The default identifies none.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub struct CauseId(pub(crate) Option<u64>);
 
 /// The reason for which a process has held back a message or a response.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum WaitReason {
     /// It waited for other operations, such as for their locks or their records.
@@ -190,7 +190,7 @@ pub enum WaitReason {
 }
 
 /// Identifies an admin command that a node has received. The default identifies none.
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub struct CommandId(pub(crate) Option<u32>);
 
 /// The time at which a message is sent.

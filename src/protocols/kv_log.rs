@@ -93,7 +93,7 @@ pub(super) fn state_digest(
 pub(super) type RequestOrigin = (ClientId, RequestId);
 
 /// A client's read of one key, which waits until the node may answer it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub struct Read {
     /// The client that receives the response.
     pub client: ClientId,

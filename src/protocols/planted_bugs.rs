@@ -30,7 +30,7 @@ macro_rules! planted_bugs {
         }
 
         /// The planted bugs that are enabled. The default enables none.
-        #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+        #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
         pub struct $Bugs(u64);
 
         impl $Bugs {

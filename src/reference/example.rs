@@ -88,6 +88,7 @@ fn find_example_value(key: &str) -> Option<&'static str> {
         "pinned_operations.client" => "\"c0\"",
         "pinned_deliveries.message" => "\"Vote\"",
         "pinned_deliveries.from" | "pinned_draws.of" => "\"n0\"",
+        "pinned_order.steps" => "[\"n0 crashes\"]",
         "pinned_deliveries.to" => "\"n1\"",
         "pinned_deliveries.latency" => "\"3ms\"",
         "servers.image" => "\"images.tar:redis:7\"",

@@ -37,6 +37,7 @@ const GUIDES: &[(&str, &str)] = &[
     ("pinned_operations", "shrink.md#pins"),
     ("pinned_deliveries", "shrink.md#pins"),
     ("pinned_draws", "shrink.md#pins"),
+    ("pinned_order", "explore.md#counterexamples"),
 ];
 
 #[derive(Clone, Copy)]

@@ -8,7 +8,7 @@ use crate::base::HashTable;
 const LISTED_KEYS: u32 = 64;
 
 /// Clients number their keys from 0, and most runs have few. Such keys need no hash.
-#[derive(Clone, Default)]
+#[derive(Clone, Hash, Default)]
 pub(super) struct KvStore {
     /// Indexed by key. It ends with the highest written key below [`LISTED_KEYS`].
     listed: Vec<Option<i64>>,

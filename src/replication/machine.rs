@@ -7,7 +7,7 @@ use crate::history::Value;
 use crate::process::{Lineage, Payload, extra_value_bytes};
 
 /// A store of integer keys and values, with client sessions. It is the default [`StateMachine`].
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct KvMachine {
     /// The current value of each key that has been written. No operation removes a key.
     store: KvStore,
@@ -18,7 +18,7 @@ pub struct KvMachine {
 }
 
 /// What only the checks of a run use.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 struct Evidence {
     /// The sum of the hashes of all key-value pairs.
     digest: u64,
@@ -254,7 +254,7 @@ debug_as_number!(SessionId);
 /// - A client has at most one pending command, so each session stores only the latest answer.
 /// - If there are too many sessions, each replica ends the least recently used session.
 /// - Replicas reject commands of an ended session, because they can no longer recognize duplicates.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub struct ClientSessions {
     /// The length of `open` at which a new session ends the least recently used one.
     max_sessions: usize,
@@ -270,7 +270,7 @@ pub struct ClientSessions {
     digest: Option<u64>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct ClientSession {
     id: SessionId,
     /// The highest sequence number that has been applied, or 0 before the first command.

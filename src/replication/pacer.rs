@@ -10,7 +10,7 @@ use crate::base::{Digest, LinkLoad, NodeId, PACKET_BYTES, SimDuration, SimTime};
 use crate::process::{Context, Process};
 
 /// Remembers the costly messages that may still be on their way.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(crate) struct Pacer {
     /// The time that a response may take after its request has left the node.
     timeout: SimDuration,
@@ -20,7 +20,7 @@ pub(crate) struct Pacer {
     in_flight: Vec<SentMessage>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct SentMessage {
     subject: u64,
     /// On the node's clock.

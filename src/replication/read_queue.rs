@@ -7,7 +7,7 @@ use std::vec::Drain;
 /// The leader confirms reads in numbered rounds of messages, one batch at a time. A round confirms
 /// only reads that arrived before it started, so later reads wait for the next round. The protocol
 /// sends the messages, and decides when a quorum has responded.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(crate) struct ReadQueue<T> {
     /// The number of the round that confirms `in_round`. It never decreases.
     round: u64,

@@ -7,7 +7,7 @@
 use crate::base::{NodeId, PACKET_BYTES, SimDuration, SimTime};
 use crate::process::{Context, Process};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(crate) struct ReorderBuffer<T> {
     /// The arrival of the latest batch of the catch-up, on the node's clock.
     batch_at: Option<SimTime>,

@@ -140,7 +140,7 @@ impl<C: Hash, M> Hash for Snapshot<C, M> {
 }
 
 /// The way in which a leader currently sends its log to a follower.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 #[doc(hidden)]
 pub enum LogTransferMode<C, M = KvMachine> {
     /// The leader sends one message at a time to find the last log entry that both nodes share.
@@ -221,7 +221,7 @@ pub(crate) struct PieceReceiver {
 }
 
 /// A follower's progress with the snapshot that it currently receives.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[doc(hidden)]
 pub struct SnapshotTransfer {
     /// The index of the last log entry that the snapshot covers.

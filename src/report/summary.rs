@@ -11,6 +11,7 @@ use super::{LatencySummary, RequiredEventResult, RunResults, Table, format_count
 use crate::base::long_text::shorten_message;
 use crate::base::{SimDuration, pluralize};
 use crate::check::{Measure, Outage, Verdict};
+use crate::engine::find_time_of_step;
 use crate::history::{Completion, HistoryOperation, OutcomeCounts};
 use crate::monitor::Election;
 use crate::run::{
@@ -136,7 +137,22 @@ pub(super) fn format_unreached_moments(scenario: &Scenario, outcome: &Outcome) -
         }
     }
 
-    text
+    text + &format_skipped_steps(scenario, outcome).unwrap_or_default()
+}
+
+fn format_skipped_steps(scenario: &Scenario, outcome: &Outcome) -> Option<String> {
+    let skipped = &outcome.private().skipped_steps;
+    let first = *skipped.first()?;
+
+    let mut steps = scenario.pins.order.iter().flatten().enumerate();
+    let (index, step) = steps.find(|(index, _)| find_time_of_step(*index) == first)?;
+
+    Some(format!(
+        "{} of the pinned order could not occur, first step {}: {}\n",
+        pluralize(skipped.len() as u64, "step", "steps"),
+        index + 1,
+        escape_for_terminal(&step.to_string()),
+    ))
 }
 
 pub(super) fn draw_timeline_of_run(

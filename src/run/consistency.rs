@@ -17,17 +17,46 @@ use crate::check::{
     Report, ReportedOperation, SearchLimits, SelectedModel, SequentialConsistencyCheck,
     Specification, Verdict, WeakLevelChecker,
 };
-use crate::history::OutcomeCounts;
+use crate::history::{Event, Kind, OutcomeCounts};
 use crate::scenario::Scenario;
 
 pub(super) struct HistoryChecker<'a> {
     pub(super) scenario: &'a Scenario,
     pub(super) case: &'a CheckInput,
     pub(super) model: &'a SelectedModel,
-    pub(super) execution: &'a dyn Execution,
+    /// `None` if no run has made the history.
+    pub(super) execution: Option<&'a dyn Execution>,
     pub(super) watcher: &'a mut dyn Watcher,
     /// Has the history and the lost writes. Receives the causes and the details of violations.
     pub(super) outcome: &'a mut Outcome,
+}
+
+/// Returns the checks that have a verdict. No level of `scenario` may need the state of the nodes.
+pub(super) fn check_history_alone(
+    scenario: &Scenario,
+    model: &SelectedModel,
+    events: Vec<Event>,
+) -> Vec<CheckResult> {
+    let count = |kind| events.iter().filter(|event| event.kind == kind).count() as u64;
+    let (ok, fail) = (count(Kind::Ok), count(Kind::Fail));
+    let info = count(Kind::Invoke).saturating_sub(ok + fail);
+
+    let mut outcome = Outcome {
+        operations: OutcomeCounts { ok, fail, info },
+        ..Outcome::default()
+    };
+    outcome.history.events = events;
+
+    let operations = expect_valid_history(outcome.history.operations());
+    let checker = HistoryChecker {
+        scenario,
+        case: &expect_valid_history(model.case(&outcome.history, operations)),
+        model,
+        execution: None,
+        watcher: &mut (),
+        outcome: &mut outcome,
+    };
+    checker.check_levels(Convergence::unknown("no run has made the history"), None)
 }
 
 impl<'a> HistoryChecker<'a> {
@@ -169,7 +198,8 @@ impl<'a> HistoryChecker<'a> {
         let has_lost_writes = is_exact && self.outcome.losses.is_some_and(|losses| losses.lost > 0);
 
         if (has_lost_writes || found.as_ref().is_ok_and(is_invalid))
-            && let Some(lost) = list_lost_operations(self.execution, case.operations())
+            && let Some(execution) = self.execution
+            && let Some(lost) = list_lost_operations(execution, case.operations())
         {
             let is_lost = |operation| lost.binary_search(&operation).is_ok();
             found = Durability::from_possible_losses(case, &[], model, &is_lost);

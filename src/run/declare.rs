@@ -82,6 +82,7 @@ use crate::scenario::Scenario;
 /// | `transactions = DirectTransactions;` | clients that send [transactions](crate::workload::TransactionStore) through this service, and their keys | `config.transactions` |
 /// | <code>clients = \|scenario\| …;</code> | a `Vec` of your own clients, in place of those that read and write keys | |
 /// | <code>simulation = \|simulation, scenario\| …;</code> | further calls on the [`Simulation`] | |
+/// | `explore = true;` | allows `atropos explore` | the node, its observations and the states of the invariants derive `Clone` and `Hash` |
 ///
 /// The kinds of message follow from [`messages!`](crate::messages!), and swarm testing may delay
 /// each of them. `[[node_settings]]` works without further code. The methods of
@@ -117,7 +118,9 @@ macro_rules! protocol {
         $(transactions = $service:expr;)?
         $(clients = $clients:expr;)?
         $(simulation = $adjust:expr;)?
+        $(explore = $explore:ident;)?
     ) => {
+        $crate::protocol!(@hash_of_config [$($explore)?] [$($read)?]);
         $crate::protocol!(@config $visibility, [$($read)?] [$($service)?] $($($settings)+)?);
 
         /// The planted bugs that the scenario enables.
@@ -200,14 +203,7 @@ macro_rules! protocol {
                     $crate::protocol!(@read [$($read)?]);
                 let read = |settings: &keys::Settings| create_config(settings, scenario, bugs);
 
-                let monitor = $crate::monitor::Invariants::new()
-                    $($(.with_invariant(
-                        keys::CheckSpec {
-                            name: const { $crate::name_in_scenarios!("", $invariant) },
-                            doc: $invariant_doc,
-                        },
-                        $invariant,
-                    ))+)?
+                let monitor = $crate::protocol!(@invariants [$($explore)?] $($($invariant: $invariant_doc),+)?)
                     $($(.with_counter(stringify!($counter), $counter))+)?;
 
                 let simulation = $crate::run::Simulation::<$Node, _, _>::new(read(&scenario.protocol_settings))
@@ -222,7 +218,7 @@ macro_rules! protocol {
                 let simulation = $crate::protocol!(@clients simulation scenario [$($service)?] [$($clients)?]);
                 $(let simulation = $crate::run::adjust_simulation(simulation, scenario, $adjust);)?
 
-                simulation.run(scenario, seed, watcher)
+                $crate::protocol!(@explore [$($explore)?] simulation).run(scenario, seed, watcher)
             }
 
             let doc = keys::strip_leading_space(concat!($($doc),+));
@@ -312,6 +308,31 @@ macro_rules! protocol {
         }
     };
 
+    (@invariants [true] $($all:tt)*) => { $crate::protocol!(@add with_explored_invariant $($all)*) };
+    (@invariants [$(false)?] $($all:tt)*) => { $crate::protocol!(@add with_invariant $($all)*) };
+    (@add $method:ident $($invariant:ident: $doc:literal),*) => {
+        $crate::monitor::Invariants::new()$(.$method(
+            $crate::base::keys::CheckSpec {
+                name: const { $crate::name_in_scenarios!("", $invariant) },
+                doc: $doc,
+            },
+            $invariant,
+        ))*
+    };
+
+    (@explore [true] $simulation:ident) => { $simulation.with_exploration() };
+    (@explore [$(false)?] $simulation:ident) => { $simulation };
+
+    // A setting can be a float, which has no `Hash`.
+    (@hash_of_config [true] []) => {
+        impl ::std::hash::Hash for Config {
+            fn hash<H: ::std::hash::Hasher>(&self, state: &mut H) {
+                ::std::hash::Hash::hash(&format!("{self:?}"), state);
+            }
+        }
+    };
+    (@hash_of_config [$($explore:ident)?] [$($read:expr)?]) => {};
+
     (@keys $Node:ty, []) => { Config::KEYS };
     (@keys $Node:ty, [$read:expr]) => { <<$Node as Process>::Config>::KEYS };
 
@@ -382,6 +403,7 @@ macro_rules! protocol {
     transactions = DirectTransactions;
     clients = |scenario| …;
     simulation = |simulation, scenario| …;
+    explore = true;
 A section without entries must be left out."
         );
     };

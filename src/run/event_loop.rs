@@ -54,11 +54,15 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
         .iter()
         .filter(|fork| fork.at <= end)
         .peekable();
+    let mut steps = scenario.list_times_of_steps().into_iter().peekable();
+
     let mut recovery_check = find_first_recovery_check(scenario);
     let ending = loop {
         let pause = recovery_check.filter(|at| *at < end).unwrap_or(end);
-        let fork = forks.next_if(|fork| fork.at <= pause);
-        let until = fork.map_or(pause, |fork| {
+        let step =
+            steps.next_if(|at| *at <= pause && forks.peek().is_none_or(|fork| *at < fork.at));
+        let fork = forks.next_if(|fork| step.is_none() && fork.at <= pause);
+        let until = fork.map_or(step.unwrap_or(pause), |fork| {
             SimTime::from_ns(fork.at.as_ns().saturating_sub(1))
         });
 
@@ -69,7 +73,11 @@ pub(super) fn execute_run<P: Process, C: Client<P>, M: Monitor<P::Observation>>(
             break ending;
         }
 
-        if let Some(fork) = fork {
+        if let Some(at) = step {
+            if world.now() != at {
+                observer.skipped_steps.push(at);
+            }
+        } else if let Some(fork) = fork {
             world.fork(*fork, observer);
         } else if pause == end {
             break RunEnd::Duration;

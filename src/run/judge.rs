@@ -152,8 +152,10 @@ struct Judge<'a, 'w> {
 }
 
 impl Judge<'_, '_> {
+    /// A pinned order ends in the middle of the work.
     fn is_complete(&self) -> bool {
         !matches!(self.ending, RunEnd::Limit(_) | RunEnd::Violation)
+            && self.scenario.pins.order.is_none()
     }
 
     fn find_last_faults(&self, ended: SimTime) -> LastFaults {
@@ -233,6 +235,8 @@ impl Judge<'_, '_> {
 
     fn take_figures(&mut self, outcome: &mut Outcome) {
         self.execution.take_figures(outcome);
+        outcome.private_mut().skipped_steps = std::mem::take(&mut self.log.skipped_steps);
+
         if let Some(leaders) = &self.log.leaders {
             add_missing_leader_figures(leaders, outcome);
         }
@@ -249,7 +253,7 @@ impl Judge<'_, '_> {
             scenario: self.scenario,
             case,
             model: &self.setup.model,
-            execution: self.execution,
+            execution: Some(self.execution),
             watcher: if self.log.has_lent_watcher {
                 &mut NoChecks
             } else {

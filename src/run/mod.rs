@@ -63,6 +63,7 @@ mod observer;
 mod outages;
 mod outcome;
 mod panics;
+mod parts;
 mod program;
 mod protocol;
 mod recovery;
@@ -107,6 +108,10 @@ pub use outcome::{
     Measures, NOT_JUDGED, Outcome, PANIC, ReadStaleness, WriteLosses,
 };
 pub(crate) use panics::{catch_panic, catch_panic_with_mistakes};
+pub use parts::ExploredMonitor;
+#[doc(hidden)]
+pub use parts::{ExploredSystem, SystemRequest};
+pub(crate) use parts::{Input, Offer, Packet, Part, Reaction};
 #[cfg(feature = "servers")]
 pub(crate) use program::NO_RECOVERY;
 #[doc(hidden)]

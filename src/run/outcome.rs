@@ -139,6 +139,8 @@ pub struct PrivateOutcome {
     pub(crate) lost_operations: Option<Vec<usize>>,
     /// The call of a handler that never returned.
     pub(crate) endless_call: Option<Box<crate::engine::HandlerCall>>,
+    /// The times of the steps of a pinned order that were impossible.
+    pub(crate) skipped_steps: Vec<SimTime>,
     pub(crate) late_failure: Option<LateFailure>,
     pub(super) assertions: AssertionAccount,
     /// See [`Outcome::add_trials`].

@@ -66,6 +66,8 @@ pub(super) struct RunLog<'w> {
     events_in_liveness: usize,
     /// The backlog is the time that a node needs to serve all waiting requests.
     pub(super) backlog: Option<(SimDuration, NodeId)>,
+    /// The times of the steps of a pinned order at which nothing has occurred.
+    pub(super) skipped_steps: Vec<SimTime>,
     /// Checks each operation as soon as it completes.
     online: Option<Box<Online>>,
     pub(super) impossible: Option<ReportedOperation>,
@@ -156,6 +158,7 @@ impl<'w> RunLog<'w> {
             liveness,
             events_in_liveness: 0,
             backlog: None,
+            skipped_steps: Vec::new(),
             online: scenario
                 .stops_at_violation
                 .then(|| Box::new(model.create_online_check(MAX_STATES))),
@@ -232,6 +235,7 @@ impl<'w> RunLog<'w> {
             liveness,
             events_in_liveness: 0,
             backlog: None,
+            skipped_steps: Vec::new(),
             online: None,
             impossible: None,
             states: None,

@@ -4,7 +4,9 @@
 
 use std::cell::RefCell;
 use std::fmt;
+use std::hash::Hash;
 use std::ops::Range;
+use std::rc::Rc;
 
 use super::accounts::Sharding;
 use super::event_loop::execute_run;
@@ -15,17 +17,20 @@ use super::node_roles::NamedRole;
 use super::observer::RunObserver;
 use super::outcome::Outcome;
 use super::panics::catch_panic_in_sweep;
+use super::parts::{self, ExploredMonitor, ExploredSystem};
 use super::program::ProgramReport;
 use super::run_log::{LineBuffer, RunLog};
 use super::setup::RunSetup;
 use super::trace::Watcher;
 use crate::base::keys::{Key, Settings};
-use crate::base::{NodeId, Seed, SimDuration, SimTime};
+use crate::base::{ClientId, NodeId, Seed, SimDuration, SimTime};
 use crate::check::{Model, ModelName, SelectedModel};
-use crate::engine::{AddedSettings, EnvironmentConfig, NodeConfig, World};
+use crate::engine::{
+    AddedSettings, EnvironmentConfig, NodeConfig, NodeStarter, World, select_config,
+};
 use crate::monitor::Monitor;
 use crate::process::{
-    BootKind, Client, Context, FinalState, Lineage, NoClient, Process, ValueSize,
+    Boot, BootKind, Client, Context, FinalState, Lineage, NoClient, Process, ValueSize,
 };
 use crate::scenario::{NodeKind, NodeSettings, Scenario};
 use crate::workload::{TransactionClient, TransactionService};
@@ -53,7 +58,12 @@ pub struct Simulation<P: Process, C, M> {
     clients: Vec<C>,
     monitor: M,
     setup: Box<RunSetup>,
+    /// It has the bounds on the types that only an exploration needs.
+    split: Option<Splitter<P, C, M>>,
 }
+
+/// Takes true if nodes can crash.
+type Splitter<P, C, M> = fn(Simulation<P, C, M>, &Scenario, bool) -> ExploredSystem;
 
 struct ClusterSetup<P: Process> {
     config: P::Config,
@@ -83,6 +93,7 @@ impl<P: Process> Simulation<P, NoClient, ()> {
             clients: Vec::new(),
             monitor: (),
             setup: RunSetup::new(),
+            split: None,
         }
     }
 }
@@ -96,6 +107,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             clients,
             monitor: self.monitor,
             setup: self.setup,
+            split: None,
         }
     }
 
@@ -138,6 +150,7 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             clients: self.clients,
             monitor,
             setup: self.setup,
+            split: None,
         }
     }
 
@@ -329,17 +342,69 @@ impl<P: Process, C, M> Simulation<P, C, M> {
         self
     }
 
+    /// Lets `atropos explore` try every order of events. Call this method after those that add
+    /// clients or a monitor.
+    ///
+    /// Two states count as one if they pass the same data to a hasher, so derive each `Hash`.
+    #[must_use]
+    pub fn with_exploration(mut self) -> Self
+    where
+        P: Process<Observation: Hash> + Clone + Hash + 'static,
+        C: Client<P> + Clone + Hash + 'static,
+        M: ExploredMonitor<P::Observation>,
+    {
+        self.split = Some(|simulation, scenario, may_crash| {
+            let Simulation {
+                cluster,
+                clients,
+                monitor,
+                mut setup,
+                ..
+            } = simulation;
+            setup.fit_to_scenario(scenario);
+
+            let cluster = Rc::new(cluster);
+            let create_node = |id| {
+                let cluster = Rc::clone(&cluster);
+                let start: NodeStarter<P> = Rc::new(move |boot, ctx| cluster.start_node(boot, ctx));
+                parts::create_node(NodeId(id), start, scenario, may_crash)
+            };
+
+            let nodes = (0..scenario.nodes).map(create_node).collect();
+            let clients = (0..).map(ClientId).zip(clients);
+            let clients = clients.map(|(id, client)| parts::create_client::<P, C>(id, client));
+
+            let checks = monitor.names().to_vec();
+            let monitor = parts::create_monitor(monitor);
+            ExploredSystem::new(
+                [nodes, clients.collect()],
+                (monitor, checks),
+                scenario,
+                setup.model,
+            )
+        });
+        self
+    }
+
     /// Runs `scenario` with `seed`, and checks the run. A violation of an invariant ends the run.
     pub fn run(self, scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome
     where
         C: Client<P>,
         M: Monitor<P::Observation>,
     {
+        if let Some(request) = watcher.requests_system() {
+            request.system = self
+                .split
+                .map(|split| split(self, scenario, request.may_crash));
+            return Outcome::default();
+        }
+
         let Simulation {
             mut cluster,
             clients,
             monitor,
             mut setup,
+            ..
         } = self;
         check_admin_parser(scenario, &|command| (cluster.admin)(command).is_some());
 
@@ -376,6 +441,17 @@ impl<P: Process, C, M> Simulation<P, C, M> {
 }
 
 impl<P: Process> ClusterSetup<P> {
+    fn start_node(&self, boot: Boot<P::Record>, ctx: &mut Context<P>) -> P {
+        let config = select_config(&self.config, &self.node_configs, ctx.id(), SimTime::ZERO);
+        let kind = boot.kind;
+
+        let mut process = P::start(config, boot, ctx);
+        if let Some(added) = &self.added_settings {
+            (added.apply)(&mut process, &added.settings, kind, ctx);
+        }
+        process
+    }
+
     fn create_world<C: Client<P>>(
         self,
         scenario: &Scenario,
@@ -446,7 +522,7 @@ fn configure_environment(scenario: &Scenario, seed: Seed, setup: &RunSetup) -> E
         disk: scenario.disk.clone(),
         clock: scenario.clock,
         service_time: scenario.service_time,
-        faults: scenario.list_faults(),
+        faults: [scenario.list_faults(), scenario.list_pinned_crashes()].concat(),
         triggers: scenario.list_triggers(),
         healing: scenario.liveness.healing,
         damaged_most: setup.max_damaged_disks.unwrap_or(minority),

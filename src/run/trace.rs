@@ -80,6 +80,12 @@ pub trait Watcher {
     #[doc(hidden)]
     fn on_time(&mut self, _now: SimTime) {}
 
+    /// A watcher with a request gets the parts of the simulation, and no run.
+    #[doc(hidden)]
+    fn requests_system(&mut self) -> Option<&mut super::SystemRequest> {
+        None
+    }
+
     /// An event has occurred before the run, in the startup of real servers. If the function returns
     /// false, the startup ends.
     #[doc(hidden)]

@@ -267,7 +267,14 @@ impl<'a> Effects<'a> {
         let may_fail_sync = kinds.contains(&"fail_sync") && !disk.fail_sync.is_zero();
         let may_rot = kinds.contains(&"bit_rot") && !disk.bit_rot.is_zero();
 
-        is_scheduled || is_in_swarm || may_fail_sync || may_rot
+        // An order can drop, delay and repeat each message.
+        let has_order = self.scenario().pins.order.is_some();
+        let is_ordered = |kind: &&str| match *kind {
+            "crash" => !self.scenario().list_pinned_crashes().is_empty(),
+            _ => has_order && ["drop", "delay", "duplicate"].contains(kind),
+        };
+
+        is_scheduled || is_in_swarm || may_fail_sync || may_rot || kinds.iter().any(is_ordered)
     }
 
     /// Returns true if a node can crash or start again in some seed.

@@ -2,11 +2,18 @@
 
 use std::sync::Arc;
 
+use toml::Spanned;
+
+use super::Scenario;
 use super::decode::{DecodedTable, Decoder};
 use super::sections::YEAR;
-use crate::base::keys::{KeyKind, Section, SettingType, keys};
-use crate::base::{Address, ClientId, LinkId, NodeId, Seed, SimDuration, SimTime};
-use crate::engine::{DrawPurpose, Pin, PinSubject, PinnedOperation, Pins};
+use crate::base::keys::{KeyKind, Section, SettingType, Target, keys};
+use crate::base::{Address, ClientId, Latency, LinkId, NodeId, Seed, SimDuration, SimTime};
+use crate::engine::{
+    DOWNTIME, Deed, DrawPurpose, OrderedStep, Pin, PinSubject, PinnedOperation, Pins,
+    find_time_of_step,
+};
+use crate::faults::{FaultAction, ScheduledFault, When};
 use crate::workload::WorkloadConfig;
 
 const TIME: KeyKind = KeyKind::Duration {
@@ -72,6 +79,18 @@ pub(crate) const PINNED_DRAWS: Section = Section {
     },
 };
 
+pub(crate) const PINNED_ORDER: Section = Section {
+    name: "pinned_order",
+    doc: "The order of all events of a run, which `atropos explore` writes. The steps occur one \
+          millisecond apart, and nothing else occurs: other messages are dropped, other timers and \
+          syncs never end, and the clocks of the nodes stand still.",
+    keys: keys! {
+        /// What the nodes and clients do, as in "n1 receives 2 of n0" for the second message of that
+        /// link. A step that is impossible at its time is skipped.
+        steps = None, KeyKind::Texts;
+    },
+};
+
 pub(crate) const PIN_SECTIONS: [Section; 3] = [PINNED_OPERATIONS, PINNED_DELIVERIES, PINNED_DRAWS];
 
 pub(crate) fn is_pin_section(name: &str) -> bool {
@@ -87,6 +106,40 @@ pub(crate) fn parse_address(name: &str, nodes: u32, clients: u32) -> Option<Addr
         "n" if id < nodes => Some(NodeId(id).into()),
         "c" if id < clients => Some(ClientId(id).into()),
         _ => None,
+    }
+}
+
+impl Scenario {
+    /// Omits each loss, which is no event.
+    pub(crate) fn list_times_of_steps(&self) -> Vec<SimTime> {
+        let steps = self.pins.order.iter().flatten().enumerate();
+        let events = steps.filter(|(_, step)| !matches!(step.deed, Deed::Loses(_)));
+
+        events.map(|(index, _)| find_time_of_step(index)).collect()
+    }
+
+    /// They follow the faults of the file.
+    pub(crate) fn list_pinned_crashes(&self) -> Vec<ScheduledFault> {
+        let create = |(index, step): (usize, &OrderedStep)| {
+            let node = step
+                .actor
+                .as_node()
+                .filter(|_| matches!(step.deed, Deed::Crashes(_)))?;
+
+            Some(ScheduledFault {
+                when: When::once(find_time_of_step(index)),
+                action: FaultAction::Crash(Target::Nodes(vec![node])),
+                lasts: Some(Latency::Constant(DOWNTIME)),
+                max_down: None,
+            })
+        };
+        self.pins
+            .order
+            .iter()
+            .flatten()
+            .enumerate()
+            .filter_map(create)
+            .collect()
     }
 }
 
@@ -108,7 +161,45 @@ impl Decoder<'_> {
             pins.values.extend(self.read_draws(&table, clients));
         }
 
+        pins.order = self.decode_order(clients);
+
         Arc::new(pins)
+    }
+
+    fn decode_order(&mut self, clients: u32) -> Option<Vec<OrderedStep>> {
+        let section = self.root.get(PINNED_ORDER.name)?;
+        let table = self.decode_section(&PINNED_ORDER, &[]);
+        self.add_nonempty_section_settings("[pinned_order]", &table.settings);
+
+        let find = |name: &str| parse_address(name, self.nodes, clients);
+        let texts = table.settings.texts("steps")?;
+        let steps = Vec::from_iter(texts.iter().map(|text| OrderedStep::parse(text, &find)));
+
+        let written = section.get_ref().get("steps")?.get_ref().as_array();
+        let locate = |index: usize| written.and_then(|all| all.get(index)).map(Spanned::span);
+
+        if let Some(index) = steps.iter().position(Option::is_none) {
+            let span = locate(index).unwrap_or_else(|| table.value_span("steps"));
+            let label = "expected a step of a node or a client that the scenario has";
+            let error = self.add_error(span, "invalid step", label);
+            error.help = Some(format!("steps have the forms {}", OrderedStep::FORMS));
+        }
+
+        let last = find_time_of_step(steps.len().saturating_sub(1)).since(SimTime::ZERO);
+        if self
+            .top
+            .settings
+            .duration("duration")
+            .is_some_and(|duration| duration <= last)
+        {
+            let label = format!("the last one occurs at {last}, so `duration` must be longer");
+            self.add_error(
+                table.value_span("steps"),
+                "the run ends before its steps",
+                label,
+            );
+        }
+        steps.into_iter().collect()
     }
 
     /// Returns the valid tables, which have all keys but the `optional` ones.

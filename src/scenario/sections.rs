@@ -3,7 +3,7 @@
 pub use super::checks::{CHECK, LIVENESS};
 pub use super::expectations::{EXPECT, VERDICTS};
 pub use super::node_settings::NODE_SETTINGS;
-use super::pins::PIN_SECTIONS;
+use super::pins::{PIN_SECTIONS, PINNED_ORDER};
 use super::presets::NAMES;
 pub use super::search::SECTION as SWARM;
 use super::{NEWEST_EDITION, ProtocolSpec};
@@ -250,6 +250,7 @@ pub fn list_sections(protocols: &[ProtocolSpec]) -> Vec<ScenarioSection> {
         once(LIMITS),
     ]);
     all.extend(PIN_SECTIONS.map(many));
+    all.push(once(PINNED_ORDER));
 
     all
 }

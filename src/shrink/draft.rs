@@ -7,7 +7,7 @@ use crate::base::{ForkedSeed, SimDuration, SortIndirectly};
 use crate::scenario::pins::parse_address;
 use crate::scenario::{Scenario, SectionSettings};
 
-pub(super) const TOP: &str = "";
+pub(crate) const TOP: &str = "";
 pub(super) const FAULTS: &str = "[[faults]]";
 pub(super) const PINNED_OPERATIONS: &str = "[[pinned_operations]]";
 pub(super) const PINNED_DELIVERIES: &str = "[[pinned_deliveries]]";
@@ -16,9 +16,9 @@ pub(super) const PINNED: [&str; 3] = [PINNED_OPERATIONS, PINNED_DELIVERIES, PINN
 
 /// The tables of a scenario without swarm testing, presets and base files. A draft may be invalid.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) struct Draft {
+pub(crate) struct Draft {
     /// The first table contains the keys above all sections.
-    pub(super) tables: Vec<SectionSettings>,
+    pub(crate) tables: Vec<SectionSettings>,
 }
 
 /// A key of the table with this index, or its header.
@@ -31,7 +31,7 @@ pub(super) struct Place {
 impl Draft {
     /// Keeps only the keys that the scenario sets, and only the sections that influence a single
     /// run.
-    pub(super) fn new(scenario: &Scenario) -> Self {
+    pub(crate) fn new(scenario: &Scenario) -> Self {
         let mut draft = Draft { tables: Vec::new() };
         draft.section_mut(TOP);
 
@@ -65,7 +65,7 @@ impl Draft {
     }
 
     /// Returns the last table with this header, and adds the table if it is missing.
-    pub(super) fn section_mut(&mut self, header: &str) -> &mut Settings {
+    pub(crate) fn section_mut(&mut self, header: &str) -> &mut Settings {
         let index = match self.tables.iter().rposition(|table| table.header == header) {
             Some(index) => index,
             None => {
@@ -138,7 +138,7 @@ impl Draft {
             .retain(|table| table.header != FAULTS || keep(&table.settings));
     }
 
-    pub(super) fn set_duration(&mut self, duration: SimDuration) {
+    pub(crate) fn set_duration(&mut self, duration: SimDuration) {
         self.section_mut(TOP)
             .insert_setting("duration", SettingValue::Duration(duration));
         self.retain_faults(|fault| fault.duration("at").is_none_or(|at| at < duration));
@@ -151,7 +151,7 @@ impl Draft {
         self
     }
 
-    pub(super) fn expect_violation(mut self, check: Option<&str>) -> Self {
+    pub(crate) fn expect_violation(mut self, check: Option<&str>) -> Self {
         let expect = self.section_mut("[expect]");
         expect.insert_setting("verdict", SettingValue::Text("invalid".to_owned()));
         if let Some(check) = check {
@@ -160,7 +160,7 @@ impl Draft {
         self
     }
 
-    pub(super) fn to_toml(&self) -> String {
+    pub(crate) fn to_toml(&self) -> String {
         self.write_toml(|_, _| {})
     }
 

@@ -44,7 +44,7 @@ use crate::scenario::Scenario;
 use crate::sweep::{Interrupt, RunFunction};
 use ablation::Ablation;
 use command_nodes::name_nodes_of_commands;
-use draft::Draft;
+pub(crate) use draft::{Draft, TOP};
 use edits::{
     Edit, list_large_edits, list_removals, list_small_edits, resize_cluster, round_down, round_up,
 };

@@ -6,9 +6,11 @@
 //! repeat the lost writes (Rebello et al., "Can Applications Recover from fsync Failures?", ATC
 //! 2020).
 
+use std::hash::Hash;
+
 use crate::base::{
-    Damaged, DiskError, Draw, FaultHits, Fifo, JournalId, Journals, Latency, PushInPlace,
-    SimDuration, SimTime, Ticket, cold_path,
+    Damaged, DiskError, Draw, FaultHits, Fifo, Fingerprint, JournalId, Journals, Latency,
+    PushInPlace, SimDuration, SimTime, Ticket, cold_path,
 };
 use crate::storage::DiskConfig;
 
@@ -38,10 +40,15 @@ impl<R> Journal<R> {
     fn needs_sync(&self) -> bool {
         self.sync_size == 0 && self.pending.len() > self.false_reports
     }
+
+    #[inline(always)]
+    fn start_sync(&mut self) {
+        self.sync_size = self.pending.len() - self.false_reports;
+    }
 }
 
 /// If the tag were inside the record, the compiler would copy the record in unaligned pieces.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 #[repr(u64)]
 pub(crate) enum Write<R> {
     Append(R),
@@ -147,7 +154,7 @@ impl<R: Clone> Disk<R> {
         let mut slowed = 0;
         for journal in &mut self.journals {
             if journal.needs_sync() {
-                journal.sync_size = journal.pending.len() - journal.false_reports;
+                journal.start_sync();
                 let sound = sync.sample(draws);
                 let takes = if self.faults.slow.is_empty() {
                     sound.min(LONGEST_SYNC)
@@ -160,6 +167,39 @@ impl<R: Clone> Disk<R> {
         }
 
         slowed
+    }
+
+    /// The caller decides when they end.
+    pub(crate) fn start_untimed_syncs(&mut self) {
+        for journal in self.journals.iter_mut().filter(|one| one.needs_sync()) {
+            journal.start_sync();
+        }
+    }
+
+    /// Omits the journals without any.
+    pub(crate) fn count_unsynced_writes(&self) -> Vec<(JournalId, u64)> {
+        let counts = self
+            .journals
+            .iter()
+            .map(|one| (one.id, one.pending.len() as u64));
+        counts.filter(|(_, count)| *count > 0).collect()
+    }
+
+    /// The disk must have had no fault.
+    pub(crate) fn add_to_fingerprint(&self, has_records: bool, fingerprint: &mut Fingerprint)
+    where
+        R: Hash,
+    {
+        self.journals.len().hash(fingerprint);
+
+        for journal in &self.journals {
+            (journal.id, journal.sync_size, journal.pending.len()).hash(fingerprint);
+            has_records.then_some(&journal.durable).hash(fingerprint);
+
+            for (ticket, write) in journal.pending.iter() {
+                (ticket, has_records.then_some(write)).hash(fingerprint);
+            }
+        }
     }
 
     /// If `fails` is set, the sync stores only a random prefix of its writes, and then fails.
@@ -278,6 +318,12 @@ impl<R: Clone> Disk<R> {
         config: &DiskConfig,
         draws: &mut impl Draw,
     ) -> LostWriteCounts {
+        self.crash(&mut |unsynced| (draws.below(unsynced + 1), draws.chance(config.torn)))
+    }
+
+    /// For each journal with unsynced writes, `choose` gets their number. It returns how many
+    /// survive, and whether the next one is torn.
+    pub(crate) fn crash(&mut self, choose: &mut dyn FnMut(u64) -> (u64, bool)) -> LostWriteCounts {
         let mut loss = LostWriteCounts::default();
         self.faults.broken = None;
 
@@ -289,8 +335,7 @@ impl<R: Clone> Disk<R> {
                 continue;
             }
 
-            let survivors = draws.below(pending.len() as u64 + 1);
-            let torn = draws.chance(config.torn);
+            let (survivors, torn) = choose(pending.len() as u64);
 
             // After a lost write, a journal also loses all later writes.
             let (survivors, torn) = if false_reports > 0 {

@@ -64,36 +64,20 @@ fn run_with_watchdog(
         return guarded();
     };
 
-    let mut result = None;
-    let mut run_on_worker = |worker: &Worker| {
-        let watch = RunToWatch {
-            watchdog: Arc::clone(watchdog),
-            activity: Arc::clone(&activity),
-            seed: ForkedSeed::new(seed, scenario.forks_of_seed(seed)),
-            max_memory_bytes: scenario.limits.memory_bytes,
-            may_wait,
-        };
-        result = Some(worker.watch(watch, &mut guarded));
+    let watch = RunToWatch {
+        watchdog: Arc::clone(watchdog),
+        activity: Arc::clone(&activity),
+        seed: Some(ForkedSeed::new(seed, scenario.forks_of_seed(seed))),
+        max_memory_bytes: scenario.limits.memory_bytes,
+        may_wait,
     };
-
-    let worker = Worker::of_current_thread();
-    match &worker {
-        Some(worker) => run_on_worker(worker),
-        // SAFETY: only this crate can call `with_watchdog`, which states the rule about threads. Of
-        // the caller's data, a handler changes only the watcher, which `activity` protects.
-        #[allow(unsafe_code)]
-        None => _ = unsafe { run_on_one_worker(&mut run_on_worker) },
-    }
-
-    let call = match result {
-        Some(Ok(result)) => return result,
-        Some(Err(call)) => call,
-        // No thread could start.
-        None => return guarded(),
+    let call = match call_on_worker(&watch, &mut guarded) {
+        Ok(result) => return result,
+        Err(call) => call,
     };
 
     let outcome = repeat_until_hang(run, scenario, seed, call);
-    if worker.is_none() {
+    if Worker::of_current_thread().is_none() {
         let _ = watchdog.call_of_single_run.set(call);
     }
 
@@ -110,6 +94,44 @@ fn run_with_watchdog(
     }
 
     Ok(outcome)
+}
+
+/// Calls `search`, which reports its progress to its argument. Of the caller's data, its handlers must
+/// change nothing. Fails with the number of a call of a handler that never returns.
+pub(crate) fn watch_search<T>(
+    scenario: &Scenario,
+    interrupt: &Interrupt,
+    search: &mut dyn FnMut(&dyn Fn()) -> T,
+) -> Result<T, u64> {
+    let Some(watchdog) = &interrupt.watchdog else {
+        return Ok(search(&|| {}));
+    };
+
+    let watch = RunToWatch {
+        watchdog: Arc::clone(watchdog),
+        activity: Arc::default(),
+        seed: None,
+        max_memory_bytes: scenario.limits.memory_bytes,
+        may_wait: false,
+    };
+    call_on_worker(&watch, &mut || search(&|| watch.activity.report_progress()))
+}
+
+/// Fails with the number of a call of a handler that never returns.
+fn call_on_worker<T>(watch: &RunToWatch, job: &mut dyn FnMut() -> T) -> Result<T, u64> {
+    let mut result = None;
+    let mut run_on_worker = |worker: &Worker| result = Some(worker.watch(watch.clone(), &mut *job));
+
+    match Worker::of_current_thread() {
+        Some(worker) => run_on_worker(&worker),
+        // SAFETY: only this crate can call `with_watchdog`, which states the rule about threads. Of
+        // the caller's data, a handler changes only the watcher, which `activity` protects.
+        #[allow(unsafe_code)]
+        None => _ = unsafe { run_on_one_worker(&mut run_on_worker) },
+    }
+
+    // Without a result, no thread could start.
+    result.unwrap_or_else(|| Ok(job()))
 }
 
 fn run_with_guard(

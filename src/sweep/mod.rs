@@ -65,6 +65,7 @@ pub(crate) use determinism::{has_exhausted_machine, run_twice_and_record_digests
 pub(crate) use executables::{Executables, describe_version_of_file};
 #[doc(hidden)]
 pub use failures::{FailureKind, FailureKinds, RegressionSeed, RegressionsFile};
+pub(crate) use guard::watch_search;
 pub use guard::{has_panicked, run_guarded};
 #[doc(hidden)]
 pub(crate) use guide::GuideEntry;

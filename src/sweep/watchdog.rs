@@ -89,13 +89,21 @@ impl RunActivity {
     }
 }
 
+#[derive(Clone)]
 pub(super) struct RunToWatch {
     pub(super) watchdog: Arc<Watchdog>,
     pub(super) activity: Arc<RunActivity>,
-    pub(super) seed: ForkedSeed,
+    /// `None` for an exploration.
+    pub(super) seed: Option<ForkedSeed>,
     pub(super) max_memory_bytes: Option<u64>,
     /// A trace can wait for its reader.
     pub(super) may_wait: bool,
+}
+
+impl RunToWatch {
+    fn name(&self) -> String {
+        (self.seed.as_ref()).map_or("the search".to_owned(), |seed| format!("seed {seed}"))
+    }
 }
 
 pub(super) struct WatchedRun {
@@ -157,8 +165,8 @@ impl WatchedRun {
         let run = &self.run;
         if !std::mem::replace(&mut self.has_reported_overflow, true) {
             (run.watchdog.warn)(&format!(
-                "seed {} has overflowed its stack: the protocol may have an endless recursion",
-                run.seed
+                "{} has overflowed its stack: the protocol may have an endless recursion",
+                run.name()
             ));
         }
 
@@ -174,9 +182,9 @@ impl WatchedRun {
         if ticks == MAX_SILENT_TICKS && !run.may_wait {
             let seconds = (TICK * ticks).as_secs();
             (run.watchdog.warn)(&format!(
-                "seed {} has not advanced for {seconds} s: the protocol may be blocked or in an \
+                "{} has not advanced for {seconds} s: the protocol may be blocked or in an \
                  endless loop; a second Ctrl-C ends the program",
-                run.seed
+                run.name()
             ));
         }
     }
@@ -252,7 +260,7 @@ mod tests {
             let run = RunToWatch {
                 watchdog: Arc::new(Watchdog::new(warn).unwrap()),
                 activity: Arc::default(),
-                seed: ForkedSeed::default(),
+                seed: Some(ForkedSeed::default()),
                 max_memory_bytes: None,
                 may_wait,
             };

@@ -10,12 +10,14 @@
 //! (coordinated omission).
 
 use std::collections::VecDeque;
+use std::hash::{Hash, Hasher};
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::probes::{Answered, Probe, ProbeDraws, share_answer};
 use super::{Answer, Ask, Generator, Operation, OperationSchedule, Reply, Service, WorkloadConfig};
 use crate::balancing::{BalancedRequest, Balancer};
-use crate::base::{Draw, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime};
 use crate::history::{Event, Kind, Value};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
 
@@ -55,6 +57,8 @@ struct ClientSetup<S> {
     serving_nodes: u32,
     /// If true, the client follows no redirect, and repeats a request at the same node.
     knows_one_node: bool,
+    /// The client starts no operation by itself.
+    awaits_orders: bool,
 }
 
 /// The timer `NEXT` starts an operation. Each concurrent operation has its own timers `RETRY` and
@@ -176,6 +180,31 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         self.longest_detour
     }
 
+    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = true;
+
+    fn await_orders(&mut self) {
+        self.setup.awaits_orders = true;
+    }
+
+    fn list_operations(&self, id: ClientId) -> Vec<String> {
+        let orders = self.list_orders::<P>(id).into_iter();
+        orders.map(|(name, ..)| name).collect()
+    }
+
+    fn start_ordered_operation(&mut self, name: &str, ctx: &mut ClientContext<P>) {
+        let mut orders = self.list_orders::<P>(ctx.id()).into_iter();
+        let Some((_, operation, node)) = orders.find(|(own, ..)| own == name) else {
+            return;
+        };
+
+        // No earlier operation has an effect on the route.
+        self.router = RequestRouter::new(node, false, SimDuration::ZERO);
+        for lane in &mut self.lanes {
+            lane.redirects = 0;
+        }
+        self.invoke(operation, None, ctx);
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         self.schedule
             .continue_after_run(ctx.now(), &mut ctx.workload());
@@ -201,6 +230,7 @@ impl<S> ServiceClient<S> {
             nodes,
             serving_nodes: nodes,
             knows_one_node: false,
+            awaits_orders: false,
         };
 
         let client = |(client, generator): (u32, Generator)| ServiceClient {
@@ -249,6 +279,10 @@ impl<S> ServiceClient<S> {
     where
         S: Service<P>,
     {
+        if self.setup.awaits_orders {
+            return;
+        }
+
         let pause = self.schedule.choose_pause(ctx);
         if self.setup.config.open.is_none() && pause.is_zero() {
             self.start_operation(ctx);
@@ -277,12 +311,51 @@ impl<S> ServiceClient<S> {
             self.schedule_next_operation(ctx);
         }
 
+        let unique = self.number_next_operation(ctx.id());
+        let operation = self.setup.service.offer(drawn, unique, now);
+        self.invoke(operation, probe.map(|probe| probe.node), ctx);
+    }
+
+    /// The number is unique among all clients.
+    fn number_next_operation(&self, client: ClientId) -> i64 {
         let clients = u64::from(self.setup.config.clients);
-        let client = u64::from(ctx.id().0);
-        let unique = (self.started_operations * clients + client + 1) as i64;
+        (self.started_operations * clients + u64::from(client.0) + 1) as i64
+    }
+
+    /// Lists each operation that an idle client can start, with its name and its first node.
+    fn list_orders<P: Process>(&self, id: ClientId) -> Vec<(String, Operation, NodeId)>
+    where
+        S: Service<P>,
+    {
+        if self.free_lanes.len() < self.lanes.len() {
+            return Vec::new();
+        }
+
+        let value = self.number_next_operation(id);
+        let mut operations = self.generator.list_operations(value);
+        for operation in &mut operations {
+            *operation = self.setup.service.offer(*operation, value, SimTime::ZERO);
+        }
+
+        let nodes = match self.setup.knows_one_node {
+            true => id.0 % self.setup.nodes..id.0 % self.setup.nodes + 1,
+            false => 0..self.setup.nodes,
+        };
+        name_orders(&operations, nodes)
+    }
+
+    #[inline(always)]
+    fn invoke<P: Process>(
+        &mut self,
+        operation: Operation,
+        probed: Option<NodeId>,
+        ctx: &mut ClientContext<P>,
+    ) where
+        S: Service<P>,
+    {
+        let now = ctx.now();
         self.started_operations += 1;
 
-        let operation = self.setup.service.offer(drawn, unique, now);
         let value = operation.invocation_value();
         let invoke = |process| create_history_event(process, operation, Kind::Invoke, value, now);
         let free_lane = self
@@ -301,7 +374,7 @@ impl<S> ServiceClient<S> {
         };
 
         let lane = &mut self.lanes[index as usize];
-        lane.probed = probe.map(|probe| probe.node);
+        lane.probed = probed;
         ctx.record(invoke(lane.process));
         lane.start(
             operation,
@@ -475,6 +548,68 @@ impl<S> ServiceClient<S> {
         let is_free = lane.probed.is_none() && self.waiting.is_empty();
         self.probe = probe.filter(|_| is_free && self.setup.config.mix.reads > 0);
     }
+}
+
+/// Two clients with orders have the same future if this is equal.
+impl<S> Hash for ServiceClient<S> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let ServiceClient {
+            started_operations,
+            lanes,
+            next_number,
+            // These are constant, or have an effect only without orders.
+            setup: _,
+            generator: _,
+            schedule: _,
+            next_read_back: _,
+            is_reading_back: _,
+            probe: _,
+            router: _,
+            free_lanes: _,
+            waiting: _,
+            free_processes: _,
+            longest_detour: _,
+        } = self;
+        (started_operations, next_number, lanes.len()).hash(state);
+
+        for lane in lanes {
+            (
+                lane.process,
+                lane.session,
+                lane.default_session,
+                lane.sequence,
+            )
+                .hash(state);
+
+            let route = (
+                lane.route.node,
+                lane.route.last_chosen,
+                lane.redirects,
+                lane.has_sent,
+            );
+            lane.operation
+                .map(|operation| (operation, lane.request, route))
+                .hash(state);
+        }
+    }
+}
+
+/// A service can offer one operation in place of several.
+fn name_orders(operations: &[Operation], nodes: Range<u32>) -> Vec<(String, Operation, NodeId)> {
+    let mut orders = Vec::new();
+
+    for (index, &operation) in operations.iter().enumerate() {
+        let name = match operation {
+            _ if operations[..index].contains(&operation) => continue,
+            Operation::Read { key } => format!("read k{key}"),
+            Operation::Write { key, value } => format!("write k{key}={value}"),
+            Operation::Cas { key, old, new } => format!("cas k{key}={new} if {old}"),
+            Operation::Propose { key, value } => format!("propose k{key}={value}"),
+        };
+        let nodes = nodes.clone().map(NodeId);
+        orders.extend(nodes.map(|node| (format!("{name} at {node}"), operation, node)));
+    }
+    orders
 }
 
 fn create_history_event(
@@ -698,7 +833,7 @@ impl RequestRouter {
         router
     }
 
-    fn new(first: NodeId, is_nearest: bool, retry_nearest_after: SimDuration) -> Self {
+    pub(super) fn new(first: NodeId, is_nearest: bool, retry_nearest_after: SimDuration) -> Self {
         RequestRouter {
             leader: first,
             preferred: first,

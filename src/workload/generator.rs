@@ -71,6 +71,26 @@ impl Generator {
         self.create_operation(kind, ctx.choose_key(key))
     }
 
+    /// Lists each operation of the mix for each key. A compare-and-set expects the first value.
+    pub(super) fn list_operations(&self, value: i64) -> Vec<Operation> {
+        const FIRST_VALUE: i64 = 1;
+        let Mix { reads, writes, cas } = self.mix;
+
+        let of_key = |key| {
+            let swap = Operation::Cas {
+                key,
+                old: FIRST_VALUE,
+                new: value,
+            };
+            [
+                (reads > 0).then_some(Operation::Read { key }),
+                (writes > 0 || cas > 0).then_some(Operation::Write { key, value }),
+                (cas > 0 && value != FIRST_VALUE).then_some(swap),
+            ]
+        };
+        (0..self.keys).flat_map(of_key).flatten().collect()
+    }
+
     fn draw_kind_and_key(&self, draws: &mut impl Draw) -> (u64, u32) {
         let kind = draws.below(self.mix.sum_operation_shares());
         (kind, self.pick_key(draws.next_u64()))

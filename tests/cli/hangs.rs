@@ -12,6 +12,8 @@ use crate::folder::{Ended, Folder, create_command};
 
 /// Names the place of the endless loop.
 const MISTAKE: &str = "ENDLESS_LOOP";
+/// With this ending, each seed has the mistake.
+const ALWAYS: &str = " always";
 
 /// No built-in protocol hangs, and the test harness would reject the arguments of a command. So
 /// with [`MISTAKE`], this program becomes a user's program before the harness starts.
@@ -38,13 +40,18 @@ extern "C" fn run_as_program() {
 /// The seeds 2, 12, 22 and so on have the mistake, and seed 100 panics.
 fn run(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outcome {
     assert_ne!(seed.0, 100);
-    let mistake = std::env::var(MISTAKE).ok().filter(|_| seed.0 % 10 == 2);
-    let mistake = mistake.unwrap_or_default();
+    let mistake = std::env::var(MISTAKE).unwrap_or_default();
+    let mistake = match mistake.strip_suffix(ALWAYS) {
+        Some(mistake) => mistake.to_owned(),
+        None if seed.0 % 10 == 2 => mistake,
+        None => String::new(),
+    };
 
     let clients = ServiceClient::all(DirectService, &scenario.clients, 1);
     let outcome = Simulation::<Looping, _, _>::new(mistake.clone())
         .with_clients(clients)
         .with_surviving_writes(|_| Vec::new())
+        .with_exploration()
         .run(scenario, seed, watcher);
 
     if mistake == "slow" {
@@ -82,6 +89,7 @@ impl Payload for Ping {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Tick;
 
+#[derive(Clone, Hash)]
 struct Looping(String);
 
 impl Looping {
@@ -182,6 +190,26 @@ fn read_hang(line: &str) -> Value {
     let run: Value = serde_json::from_str(line).unwrap();
     assert_eq!(run["verdict"], "unknown");
     run["checks"][0]["hang"].clone()
+}
+
+#[test]
+fn exploration_names_the_endless_handler() {
+    let folder = create_folder();
+    let arguments = "explore loop.toml --requests 1 --timeouts 1";
+
+    for (mistake, handler) in [
+        ("start", "of n0 for its start"),
+        ("message", "of n1 for `Ping` from n0"),
+        ("recurses", "of n0 for the timer `Tick`"),
+    ] {
+        let out = call(&folder, &format!("{mistake}{ALWAYS}"), arguments)
+            .with(3)
+            .out;
+        assert!(
+            out.contains(&format!("the handler {handler} does not return")),
+            "{out}"
+        );
+    }
 }
 
 #[test]

@@ -16,6 +16,7 @@ mod compare_work;
 mod csv_formulas;
 mod editions;
 mod embedded_scenarios;
+mod explore;
 mod figures;
 mod guided;
 mod hangs;

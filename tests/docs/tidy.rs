@@ -32,6 +32,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("sweep", 9),
     ("compare", 9),
     ("shrink", 9),
+    ("explore", 9),
     ("report", 9),
     ("reference", 9),
     ("timeline", 9),

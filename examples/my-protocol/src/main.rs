@@ -14,10 +14,14 @@ protocol! {
 
     // A write passes through every node, so operations need all of them.
     simulation = |simulation, scenario| simulation.with_quorum(scenario.nodes as usize);
+
+    // Allows the command `explore`, for which `Node` needs `Clone` and `Hash`.
+    explore = true;
 }
 
 const PRIMARY: NodeId = NodeId(0);
 
+#[derive(Clone, Hash)]
 struct Node {
     config: Config,
     /// The next node in the ring. The last backup sends to the primary.

@@ -7,7 +7,7 @@ use crate::base::{Latency, Probability, SimTime};
 ///
 /// A protocol lists its moments with [`Key::moments`], and reports each occurrence with
 /// [`ctx.report_moment`](crate::process::ProcessHost::report_moment).
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Moment {
     /// The name in the key `when` of a fault, such as `elected`.
     pub name: &'static str,

@@ -133,6 +133,14 @@ impl SettingValue {
     pub(crate) fn format_lines(&self, key: &str) -> String {
         let mut lines = String::new();
 
+        if let ("steps", SettingValue::Texts(steps)) = (key, self) {
+            let format = |step: &String| format!("    {},\n", SettingValue::Text(step.clone()));
+            return format!(
+                "{key} = [\n{}]\n",
+                String::from_iter(steps.iter().map(format))
+            );
+        }
+
         if let SettingValue::Table(outer) = self {
             for (name, value) in outer.iter() {
                 let SettingValue::Table(inner) = value else {

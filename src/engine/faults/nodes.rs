@@ -134,12 +134,14 @@ impl<P: Process, C> World<P, C> {
         let state = &mut self.core.nodes[node.index()];
         state.clear_volatile_state();
         self.processes[node.index()] = None;
-        let mut draws = self.core.env.decisions.random_stream(stream);
-        let loss = state
-            .writes
-            .get_or_init()
-            .disk
-            .simulate_crash(&self.core.env.disk, &mut draws);
+
+        let (env, writes) = (&mut self.core.env, state.writes.get_or_init());
+        let loss = match env.find_order() {
+            Some(order) => writes.crash_disk(order.find_kept_writes(node, env.now)),
+            None => {
+                (writes.disk).simulate_crash(&env.disk, &mut env.decisions.random_stream(stream))
+            }
+        };
         let LostWriteCounts {
             lost,
             survived,

@@ -16,7 +16,7 @@ const NODES: KeyKind = KeyKind::count(1..=64, "nodes");
 
 settings! {
     /// The settings of a cluster, which are the same on every node.
-    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
     pub struct AbdConfig {
         /// Number of nodes. Each node is a replica and can coordinate operations.
         pub nodes: u32 => nodes;

@@ -20,7 +20,7 @@ use crate::replication::{NodeSet, Pacer};
 
 /// A node of ABD: a replica of all registers, and a coordinator of operations. [`AbdConfig`]
 /// contains its settings.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct Abd {
     /// The settings with which the node started.
     pub(super) config: AbdConfig,
@@ -54,7 +54,7 @@ pub struct Abd {
 }
 
 /// Says whether the node can trust its disk.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum NodeStatus {
     Available,
     /// The node has lost records, and copies the state of other nodes.
@@ -69,7 +69,7 @@ enum NodeStatus {
     Stopped,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub(super) struct StoredRegister {
     /// The version with the highest tag that the replica has received. It may be unsynced.
     pub(super) latest: Version,
@@ -80,7 +80,7 @@ pub(super) struct StoredRegister {
     durable: Tag,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct UnsyncedVersion {
     /// Once this write is durable, the disk contains `tag` or a higher tag for `key`.
     ticket: Ticket,
@@ -91,7 +91,7 @@ struct UnsyncedVersion {
     operation: Option<OperationId>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct LatestRequest {
     /// Orders the requests of a lane. The boolean is false for an `Open` request, which has the
     /// same `RequestId` as the following write.
@@ -102,7 +102,7 @@ struct LatestRequest {
     response: Option<AbdResponse>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct ClientOperation {
     /// The key of the operation's element in `latest_requests`.
     lane: (ClientId, u32),

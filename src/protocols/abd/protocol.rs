@@ -28,6 +28,7 @@ crate::protocol! {
     }
     clients = |scenario| ServiceClient::all(AbdService, &scenario.clients, scenario.nodes);
     simulation = complete_simulation;
+    explore = true;
 }
 
 /// The planted bugs and the monitor are public types, so they do not come from the macro.

@@ -16,7 +16,7 @@ use crate::process::Context;
 /// The slow path writes three.
 const MAX_RECORDS_PER_INSTANCE: usize = 4;
 
-#[derive(Default)]
+#[derive(Clone, Hash, Default)]
 pub(super) struct CatchUp {
     /// The executed instances at the latest snapshot.
     snapshot: Frontier,

@@ -17,6 +17,7 @@ use crate::replication::NodeSet;
 use crate::workload::Operation;
 
 /// The work of a coordinator on one instance.
+#[derive(Clone, Hash)]
 pub(super) struct Attempt {
     pub(super) ballot: Ballot,
     /// The nodes that have responded in this stage.
@@ -26,12 +27,14 @@ pub(super) struct Attempt {
     pub(super) stage: Stage,
 }
 
+#[derive(Clone, Hash)]
 pub(super) enum Stage {
     PreAccept(PreAcceptRound),
     Accept(Decision),
     Recover(Box<Recovery>),
 }
 
+#[derive(Clone, Hash)]
 pub(super) struct PreAcceptRound {
     proposal: Proposal,
     /// The peers of a fixed fast quorum.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
-use crate::base::{Ballot, NodeId};
+use crate::base::{Ballot, Fingerprint, NodeId};
 use crate::workload::{ClientRequest, Operation};
 
 /// A set of dependencies has a number for each node, and needs no allocation.
@@ -75,6 +75,10 @@ impl Frontier {
 impl Hash for Frontier {
     /// The hash of the array would depend on the byte order.
     fn hash<H: Hasher>(&self, hasher: &mut H) {
+        if Fingerprint::is::<H>() {
+            self.iter().count().hash(hasher);
+        }
+
         for id in self.iter() {
             hasher.write_u64(u64::from(id.leader.0) << 32 | u64::from(id.number));
         }

@@ -7,6 +7,7 @@ use super::instance::{Frontier, Instance, InstanceId};
 use crate::base::NodeId;
 
 /// Invariant: `committed` covers `executed`, which covers `truncated`.
+#[derive(Clone, Hash)]
 pub(super) struct Log {
     /// Each row starts after `truncated`, and ends with the last instance that the node knows of.
     rows: Vec<VecDeque<Entry>>,
@@ -18,6 +19,7 @@ pub(super) struct Log {
     initial: Rc<Instance>,
 }
 
+#[derive(Clone, Hash)]
 pub(super) struct Entry {
     /// Shared with its record on the disk, so that a restart copies no instance.
     pub(super) instance: Rc<Instance>,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::instance::{Decision, Frontier, InstanceId, Phase, is_write};
 use super::votes::Votes;
 use crate::base::keys::CheckSpec;
-use crate::base::{Ballot, HashTable, NodeId, SimTime};
+use crate::base::{Ballot, HashTable, NodeId, SimTime, hash_fields};
 use crate::monitor::{
     CHOSEN_BY_QUORUM, CHOSEN_SURVIVES, CommitPaths, Evidence, MONOTONE_ACCEPTORS, Monitor,
     ONE_PROPOSAL, ObservationId, ObservationSummary, Observations, Subject, Violations,
@@ -37,7 +37,7 @@ pub(super) const CHECKS: &[CheckSpec] = &[
     CHOSEN_SURVIVES,
 ];
 
-#[derive(Clone, Copy, PartialEq, Debug)]
+#[derive(Clone, Copy, PartialEq, Hash, Debug)]
 pub(super) enum Event {
     Proposed {
         id: InstanceId,
@@ -73,13 +73,14 @@ pub(super) enum Event {
     },
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Path {
     Fast,
     Slow,
     Recovery,
 }
 
+#[derive(Clone)]
 pub(super) struct InstanceMonitor {
     /// Indexed by leader and number.
     rows: Vec<Vec<InstanceFacts>>,
@@ -96,7 +97,9 @@ pub(super) struct InstanceMonitor {
     violations: Violations,
 }
 
-#[derive(Clone, Default)]
+hash_fields!(InstanceMonitor { rows, commands, violations } without { timings, paths, recoveries, no_ops, snapshots, max_component, earlier });
+
+#[derive(Clone, Hash, Default)]
 struct InstanceFacts {
     /// The first commit and the first execution, each with its node.
     commit: Option<(NodeId, Decision)>,

@@ -20,6 +20,7 @@ use crate::process::{
     StateDescription,
 };
 
+#[derive(Clone, Hash)]
 pub(super) struct EPaxos {
     pub(super) config: Config,
     pub(super) id: NodeId,
@@ -37,6 +38,7 @@ pub(super) struct EPaxos {
     pub(super) catch_up: CatchUp,
 }
 
+#[derive(Clone, Hash)]
 pub(super) struct OpenRequest {
     pub(super) command: Command,
     pub(super) instance: InstanceId,

@@ -8,6 +8,7 @@ use crate::base::{NodeId, SimDuration};
 /// A pause or a step of the clock must not stretch all timeouts.
 const MAX_ROUND_TRIP: SimDuration = SimDuration::from_secs(1);
 
+#[derive(Clone, Hash)]
 pub(super) struct Peers {
     /// The nearest peer comes first.
     pub(super) all: Vec<Peer>,
@@ -20,7 +21,7 @@ pub(super) struct Peers {
     backlog_ticks: u32,
 }
 
-#[derive(Default)]
+#[derive(Clone, Hash, Default)]
 pub(super) struct Peer {
     pub(super) id: NodeId,
     /// A moving average, which includes the wait for disks.

@@ -76,6 +76,7 @@ crate::protocol! {
     }
     clients = |scenario| ServiceClient::all(AnyNodeService, &scenario.clients, scenario.nodes);
     simulation = complete_simulation;
+    explore = true;
 }
 
 const TOLERATED_FAULTS: &[&str] = ToleratedFaults::tolerated_by_default()

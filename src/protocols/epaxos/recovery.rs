@@ -24,12 +24,13 @@ const MAX_RECOVERIES_PER_TICK: usize = 256;
 /// In a loop of crashes, each retry of a client would leave another instance to recover.
 const MAX_BACKLOG: u32 = 32;
 
-#[derive(Default)]
+#[derive(Clone, Hash, Default)]
 pub(super) struct Recovery {
     promises: Vec<(NodeId, Instance)>,
     validation: Option<Validation>,
 }
 
+#[derive(Clone, Hash)]
 struct Validation {
     candidate: Candidate,
     /// The majority whose promises have shown the candidate.

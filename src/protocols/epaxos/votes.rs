@@ -6,7 +6,7 @@ use crate::replication::NodeSet;
 use crate::replication::quorum::majority_size;
 
 /// An instance on the fast path needs no allocation.
-#[derive(Clone, Default)]
+#[derive(Clone, Hash, Default)]
 pub(super) struct Votes {
     pre_accepts: NodeSet,
     /// The highest ballot of each node. A missing one is [`Ballot::NONE`].
@@ -14,7 +14,7 @@ pub(super) struct Votes {
     acceptances: Vec<Acceptance>,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 struct Acceptance {
     ballot: Ballot,
     decision: Decision,

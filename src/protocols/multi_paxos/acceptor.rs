@@ -238,7 +238,7 @@ impl<M: StateMachine> MultiPaxos<M> {
 }
 
 /// The log can have gaps, because commands can arrive in any order.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct SlotLog<C = KvCommand> {
     /// A snapshot replaces the slots up to `base`. It never decreases.
     pub(super) base: Slot,

@@ -42,7 +42,7 @@ const MEMBERS: KeyKind = KeyKind::count(1..=63, "nodes");
 
 settings! {
     /// The settings of a cluster, which are the same on every node.
-    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
     pub struct MultiPaxosConfig {
         /// Number of nodes.
         pub nodes: u32 => nodes;
@@ -141,7 +141,7 @@ settings! {
 
 settings! {
     /// [`MultiPaxosConfig`] cannot grow, so it lacks these keys.
-    #[derive(Clone, Copy, Debug)]
+    #[derive(Clone, Copy, Hash, Debug)]
     pub(super) struct Limits {
         /// Maximum number of chosen commands in the response to a fetch. The default is 256.
         #[draw(values = [1, 2, 5], chance = 0.5, extreme = true, unless = ["slow-round-trips"])]
@@ -184,6 +184,7 @@ const QUORUM_SETTINGS: &[Key] = keys! {
 
 choices! {
     /// How nodes answer reads: the values of the key `reads`.
+    #[derive(Hash)]
     pub enum ReadMode {
         /// The leader answers a read after a quorum has confirmed that no other node leads.
         Confirm = "confirm",

@@ -18,7 +18,7 @@ use crate::protocols::kv_log::RequestOrigin;
 use crate::protocols::moments;
 use crate::replication::{Ballot, CommandBatch, LogResponse, NodeSet, PaxosPhase, StateMachine};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct CandidateState<C> {
     /// The ballot of the campaign. It equals the node's `promised`, because a higher promise ends
     /// the campaign.
@@ -30,7 +30,7 @@ pub(super) struct CandidateState<C> {
     pub(super) max_chosen: (Slot, NodeId),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct ReceivedPromises<C> {
     /// The acceptors that have promised the ballot. The set only grows.
     pub(super) nodes: NodeSet,
@@ -39,7 +39,7 @@ pub(super) struct ReceivedPromises<C> {
     pub(super) accepted: BTreeMap<Slot, (Ballot, Command<C>)>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct LeaderState<C> {
     /// The ballot of all proposals. It equals the node's `promised`.
     pub(super) ballot: Ballot,
@@ -74,7 +74,7 @@ pub(super) struct LeaderState<C> {
 }
 
 /// The leader counts its own acceptance of a batch only after this write is durable.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) struct PendingWrite {
     /// Identifies the write when the disk completes it.
     ticket: Ticket,
@@ -85,7 +85,7 @@ pub(super) struct PendingWrite {
 }
 
 /// The leader's view of one acceptor.
-#[derive(Clone, Copy, Default, Debug)]
+#[derive(Clone, Copy, Hash, Default, Debug)]
 pub(super) struct PeerState {
     /// The highest confirmation round that the acceptor has acknowledged. It never decreases.
     pub(super) round: u64,
@@ -100,7 +100,7 @@ pub(super) struct PeerState {
     last_resent: Option<Slot>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) struct PendingProposal<C> {
     /// The only command that the leader proposes for this slot in its ballot.
     command: Command<C>,

@@ -29,7 +29,7 @@ use crate::replication::{
 ///
 /// Each node is an acceptor and a replica, and can become the leader. [`MultiPaxosConfig`] has its
 /// settings.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct MultiPaxos<M: StateMachine = KvMachine> {
     /// The settings, which do not change during an incarnation.
     pub(super) config: MultiPaxosConfig,
@@ -86,7 +86,7 @@ pub struct MultiPaxos<M: StateMachine = KvMachine> {
     pub(super) failed_campaigns: u32,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) enum Role<M: StateMachine> {
     /// The node accepts proposals, and campaigns after an election timeout if it is a member.
     Follower,

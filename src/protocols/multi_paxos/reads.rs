@@ -40,7 +40,7 @@ use crate::replication::{
     calculate_lease_duration,
 };
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct PendingReads {
     /// The latest confirmation round. Heartbeats and batches of reads start rounds. Each `Accept`
     /// carries the round, and the acceptor returns it. Invariant: `queue.round() <= round`.

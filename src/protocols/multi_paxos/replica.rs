@@ -28,7 +28,7 @@ const MAX_FETCHES: u32 = 3;
 /// The sender of a costly snapshot ignores some repeated fetches, and a new start would waste much.
 const MAX_FETCHES_OF_COSTLY_SNAPSHOT: u32 = 12;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct CatchUpState<M> {
     /// A chosen slot that another node has reported, and the node from which to fetch it. The
     /// replica lags while the slot is above `applied`. The next fetch clears an applied slot.

@@ -33,7 +33,7 @@ const NODES: KeyKind = KeyKind::count(1..=64, "nodes");
 
 settings! {
     /// The settings of a cluster, which are the same on every node.
-    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
     pub struct PaxosConfig {
         /// Number of nodes. Each node is an acceptor and a learner.
         pub nodes: u32 => nodes;
@@ -88,6 +88,7 @@ const QUORUM_SETTINGS: &[Key] = keys! {
 
 choices! {
     /// The nodes that an acceptor informs about an acceptance (*Paxos Made Simple*, §2.3).
+    #[derive(Hash)]
     pub enum VoteReceivers {
         /// Acceptors inform all nodes, and each node learns the decision on its own.
         All = "all",

@@ -23,7 +23,7 @@ use crate::replication::{Ballot, NodeSet, PaxosPhase};
 
 /// A node of single-decree Paxos: an acceptor and a learner, and possibly a proposer.
 /// [`PaxosConfig`] contains its settings.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct Paxos {
     /// The settings with which the node started.
     pub(super) config: PaxosConfig,
@@ -50,7 +50,7 @@ pub struct Paxos {
     own_votes: VecDeque<(Ticket, Message)>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 struct Acceptor {
     /// The acceptor rejects ballots below this one. It never decreases, and starts as
     /// `Ballot::NONE`.
@@ -61,7 +61,7 @@ struct Acceptor {
     accepted: Option<(Ballot, i64)>,
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 struct Learner {
     /// The chosen value. Once it is set, it never changes.
     decided: Option<i64>,
@@ -70,7 +70,7 @@ struct Learner {
     votes: Vec<(Ballot, NodeSet)>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Proposal {
     /// The proposer proposes `value` if no acceptor reports an accepted value.
     value: i64,
@@ -90,7 +90,7 @@ struct Proposal {
 }
 
 /// A ballot passes through these stages in order. A rejection ends it in either phase.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum BallotStage {
     /// Phase 1: the proposer collects promises.
     Preparing {

@@ -41,7 +41,7 @@ pub(super) const TIMEOUT_RATIO: Key = Key::new(
 
 settings! {
     /// The parameters of a cluster, which are equal on all nodes.
-    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
     pub struct RaftConfig {
         /// Number of nodes.
         pub nodes: u32 => nodes;
@@ -167,7 +167,7 @@ settings! {
 
 settings! {
     /// How a server offers Raft to its clients. [`RaftConfig`] cannot grow, so it lacks these keys.
-    #[derive(Clone, Copy, Debug)]
+    #[derive(Clone, Copy, Hash, Debug)]
     pub(super) struct ServerSettings {
         /// The node that starts an election at its first start.
         pub(super) first_leader: Option<NodeId> => first_leader::read(settings), &[first_leader::KEY];
@@ -240,6 +240,7 @@ impl ServerSettings {
 
 choices! {
     /// How members change (dissertation, chapter 4).
+    #[derive(Hash)]
     pub enum MembershipChangeMethod {
         /// A change passes through a joint configuration of the old and the new voters.
         Joint = "joint",
@@ -250,6 +251,7 @@ choices! {
 
 choices! {
     /// The moment at which a node starts to use a new configuration.
+    #[derive(Hash)]
     pub enum MembershipActivation {
         /// A node uses the new members as soon as the change is in its log, as in the dissertation.
         Append = "append",
@@ -260,7 +262,7 @@ choices! {
 
 choices! {
     /// When a node that is no member becomes a voter.
-    #[derive(Default)]
+    #[derive(Hash, Default)]
     pub(super) enum NewVoters {
         /// After it has caught up with the log (dissertation §4.2.1).
         #[default]
@@ -274,6 +276,7 @@ choices! {
 
 choices! {
     /// How nodes answer reads.
+    #[derive(Hash)]
     pub enum ReadMode {
         /// The leader confirms its leadership before it answers a read (dissertation §6.4).
         ReadIndex = "read-index",

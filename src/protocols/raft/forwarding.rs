@@ -45,7 +45,7 @@ impl Service<Raft> for ForwardingService {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct ForwardedWrites<C> {
     /// The requests that wait for a leader, at most one for each lane of a client.
     held: Vec<(RequestOrigin, Command<C>)>,

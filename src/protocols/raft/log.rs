@@ -36,7 +36,7 @@ pub type Command<C = KvCommand> = kv_log::Command<Configuration, C>;
 pub type Entries<C = KvCommand> = CommandBatch<Entry<C>>;
 
 /// Terms never decrease along the log.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 #[doc(hidden)]
 pub struct Log<C = KvCommand> {
     /// Index and term of the last discarded entry, or 0. Only committed entries are discarded.

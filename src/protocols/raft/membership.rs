@@ -26,7 +26,7 @@ use crate::protocols::member_commands::{MIN_MEMBERS, pick_node_by_hash, refusals
 use crate::replication::{Configuration, NodeSet, StateMachine};
 
 /// The configurations in a node's log, and the members that follow from them.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct Membership {
     /// The configurations with the indices of their entries, in log order. It is never empty, and
     /// begins with the configuration at the start of the log or in the restored snapshot.
@@ -156,7 +156,7 @@ impl Membership {
 }
 
 /// The leader's progress with an operator's request. The default means that there is no request.
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct MembershipChange {
     /// The requested members, which may take several log entries to reach. It is never joint.
     pub(super) goal: Option<Configuration>,
@@ -168,7 +168,7 @@ pub(super) struct MembershipChange {
     pub(super) catching_up: Option<CatchUpRound>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) struct CatchUpRound {
     /// A voter of the goal that is no voter of the latest configuration.
     pub(super) node: NodeId,

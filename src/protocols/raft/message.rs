@@ -95,7 +95,7 @@ pub enum VoteKind {
 }
 
 /// The sender of a vote request, with the last entry of its log.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) struct Candidate {
     pub(super) id: NodeId,
     pub(super) last_index: LogIndex,

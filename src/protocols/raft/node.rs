@@ -29,7 +29,7 @@ use crate::replication::{
 
 /// A Raft node, which replicates the state machine `M`. [`RaftConfig`] contains its settings, and
 /// [`StateMachine`] shows how to replicate your own state.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub struct Raft<M: StateMachine = KvMachine> {
     /// The settings with which the node started.
     pub(super) config: RaftConfig,
@@ -94,7 +94,7 @@ pub struct Raft<M: StateMachine = KvMachine> {
 }
 
 /// The states of Raft §5.1, with the data that only one state needs.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) enum Role<M: StateMachine> {
     Follower,
     /// The node asks whether it would win an election (dissertation §9.6).

@@ -35,14 +35,14 @@ use crate::protocols::kv_log::Read;
 use crate::replication::{LogResponse, ReadQueue, StateMachine, calculate_lease_duration};
 
 /// A follower requests the leader's commit index. `question` identifies the request.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) enum ReadRequester {
     Client(Read),
     Follower { node: NodeId, question: u64 },
 }
 
 /// The leader's confirmation rounds, and the reads and the lease that depend on them.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct PendingReads {
     /// The number that each `AppendEntries` carries. It increases by one for each round, and is 0
     /// before the first round of the term.
@@ -65,7 +65,7 @@ pub(super) struct PendingReads {
     pub(super) is_lease_revoked: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct BatchRound {
     round: u64,
     /// The commit index at the start of the round.
@@ -78,7 +78,7 @@ struct BatchRound {
 const BATCH_RETRY_HEARTBEATS: u64 = 5;
 
 /// The reads for which a follower asks the leader for its commit index.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct ForwardedReads {
     /// The ID of the latest request to the leader. The upper half of each ID is the node's
     /// incarnation, so no ID is reused after a crash.

@@ -31,7 +31,7 @@ use crate::replication::{
 };
 
 /// The state that a node has only while it leads. Each election creates it anew.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct LeaderState<M> {
     /// Indexed by node id, with an element for every node of the cluster. The leader's own element
     /// uses only `match_index` and `round`, with which the leader counts towards quorums.
@@ -66,7 +66,7 @@ pub(super) struct LeaderState<M> {
 }
 
 /// The leader's view of one follower. It starts anew when the node joins the replication targets.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct FollowerProgress<M> {
     /// The node has durable copies of the leader's entries up to this index. It starts at 0 and
     /// never decreases, so a delayed response cannot undo progress.

@@ -7,7 +7,7 @@
 use super::ids::{Epoch, Site};
 use super::layout::Layout;
 use super::message::{Request, Response};
-use crate::base::{NodeId, SortedMap};
+use crate::base::{ClientId, NodeId, SortedMap};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
 use crate::protocols::client_routing::{RequestRouter, RoutingContext};
 use crate::workload::{Transaction, TransactionClient, TransactionReply, TransactionService};
@@ -40,7 +40,7 @@ impl<P: Process<Request = Request, Response = Response>> TransactionService<P> f
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct CommitClient {
     /// Creates the transactions, retries them, and records the history. It sees the members of a
     /// coordinator as the nodes `0..replicas`.
@@ -48,7 +48,7 @@ pub(super) struct CommitClient {
     router: Router,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Router {
     layout: Layout,
     /// The coordinator of the next new request.
@@ -59,7 +59,7 @@ struct Router {
     requests: SortedMap<u32, RoutedRequest>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Hash, Debug)]
 struct RoutedRequest {
     coordinator: u32,
     /// The epoch changes only if the coordinator has reported that it is over.
@@ -157,6 +157,20 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for CommitCli
                 self.client.stop_waiting_for_node(lane, member, ctx);
             }
         }
+    }
+
+    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = true;
+
+    fn await_orders(&mut self) {
+        Client::<P>::await_orders(&mut self.client);
+    }
+
+    fn list_operations(&self, id: ClientId) -> Vec<String> {
+        Client::<P>::list_operations(&self.client, id)
+    }
+
+    fn start_ordered_operation(&mut self, name: &str, ctx: &mut ClientContext<P>) {
+        self.run_client(ctx, |client, ctx| client.start_ordered_operation(name, ctx));
     }
 
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {

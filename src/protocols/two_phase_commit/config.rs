@@ -50,7 +50,7 @@ const MAX_NODES: u32 = 1_000;
 
 settings! {
     /// The settings of one node.
-    #[derive(Clone, Copy, PartialEq, Debug)]
+    #[derive(Clone, Copy, PartialEq, Hash, Debug)]
     pub(super) struct Config {
         /// Number of nodes in all coordinators.
         pub(super) coordinator_nodes: u32 => settings.count(COORDINATOR).unwrap_or(1) as u32;
@@ -146,6 +146,7 @@ settings! {
 }
 
 choices! {
+    #[derive(Hash)]
     pub(super) enum GroupKind {
         /// Each site is a single server.
         None = "none",
@@ -157,6 +158,7 @@ choices! {
 }
 
 choices! {
+    #[derive(Hash)]
     pub(super) enum Variant {
         /// Both outcomes are forced and acknowledged.
         Basic = "basic",
@@ -168,6 +170,7 @@ choices! {
 }
 
 choices! {
+    #[derive(Hash)]
     pub(super) enum Isolation {
         /// Strict two-phase locking.
         Serializable = "serializable",
@@ -179,6 +182,7 @@ choices! {
 }
 
 choices! {
+    #[derive(Hash)]
     pub(super) enum DeadlockHandling {
         /// A transaction executes at the participants in ascending order.
         Order = "order",

@@ -18,7 +18,7 @@ use crate::process::OpenWork;
 use crate::process::RequestId;
 use crate::workload::{Step, StoredValue, Transaction, TransactionId, TransactionReply};
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct Coordinator {
     /// The id of the latest transaction, or the id before the first one.
     last_id: TxnId,
@@ -32,7 +32,7 @@ pub(super) struct Coordinator {
     requests: SortedMap<(ClientId, u32), (RequestId, Option<TransactionReply>)>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Undecided {
     request: TransactionId,
     steps: Arc<[Step]>,
@@ -48,7 +48,7 @@ struct Undecided {
     is_voting: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Branch {
     participant: u32,
     steps: Arc<[Step]>,
@@ -57,7 +57,7 @@ struct Branch {
     state: BranchState,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum BranchState {
     /// The branch waits until the branches of lower participants have their locks.
     Unsent,
@@ -69,7 +69,7 @@ enum BranchState {
     Aborted,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Finishing {
     decision: Decision,
     /// The participants that have not acknowledged. The list is not empty.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::ids::{BranchId, Decision, TxnId};
 use super::message::Event;
 use crate::base::keys::CheckSpec;
-use crate::base::{HashTable, NodeId, SimTime};
+use crate::base::{HashTable, NodeId, SimTime, hash_fields};
 use crate::monitor::{Evidence, ObservationId, Observations, Violations};
 
 const SAME_DECISION: CheckSpec = CheckSpec {
@@ -36,19 +36,21 @@ pub(super) const CHECKS: &[CheckSpec] = &[
     SAME_DECISION,
 ];
 
-#[derive(Default)]
+#[derive(Clone, Hash, Default)]
 pub(super) struct CommitInvariants {
     transactions: Transactions,
     earlier: Observations<Event>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Transactions {
     states: Vec<TransactionState>,
     positions: HashTable<TxnId, usize>,
     /// The result of the latest `find_or_add`. An event needs its transaction several times.
     latest: Option<(TxnId, usize)>,
 }
+
+hash_fields!(Transactions { states, positions } without { latest });
 
 impl Transactions {
     #[inline]
@@ -89,7 +91,7 @@ impl Index<TxnId> for Transactions {
     }
 }
 
-#[derive(Default)]
+#[derive(Clone, Hash, Default)]
 struct TransactionState {
     /// The branches whose votes the coordinator has requested. The transaction does not depend on
     /// other branches, which a repeated `Execute` has started.
@@ -101,6 +103,7 @@ struct TransactionState {
     branches: Vec<BranchState>,
 }
 
+#[derive(Clone, Hash)]
 struct BranchState {
     id: BranchId,
     /// The node that has last reported the branch.
@@ -112,7 +115,7 @@ struct BranchState {
     is_lost: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Vote {
     Yes,
     ReadOnly,

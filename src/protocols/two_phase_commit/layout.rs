@@ -4,7 +4,7 @@ use super::ids::Site;
 use crate::base::NodeId;
 
 /// Consecutive nodes form a site. The coordinators come first.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Layout {
     /// Number of sites that coordinate, at least 1.
     pub(super) coordinators: u32,

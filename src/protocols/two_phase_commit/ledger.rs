@@ -8,7 +8,7 @@ use super::config::{Config, Isolation};
 use super::ids::{BranchId, Decision, Epoch, Timestamp, TxnId};
 use super::locks::LockSet;
 use super::message::{BRANCH_BYTES, HEADER_BYTES, STEP_BYTES, count_value_bytes};
-use crate::base::{ClientId, Digest, HashTable, SortedMap};
+use crate::base::{ClientId, Digest, Fingerprint, HashTable, SortedMap};
 use crate::process::{Lineage, Payload, RequestId, StateDescription};
 use crate::replication::{LogResponse, StateMachine, payload_sizes};
 use crate::workload::{Step, StoredValue, TransactionId};
@@ -106,7 +106,7 @@ impl Payload for Entry {
 }
 
 /// A transaction that a coordinator must finish after a restart.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct OpenTransaction {
     /// `None` if the log has only the collecting record.
     pub(super) decision: Option<Decision>,
@@ -117,7 +117,7 @@ pub(super) struct OpenTransaction {
 type Version = (Timestamp, StoredValue);
 
 /// Without snapshot isolation, a key has only one version, which then needs no allocation.
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 struct Versions {
     /// The oldest first.
     earlier: Vec<Version>,
@@ -403,7 +403,51 @@ impl StateMachine for Ledger {
 
 impl Hash for Ledger {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.digest.hash(hasher);
+        if !Fingerprint::is::<H>() {
+            return self.digest.hash(hasher);
+        }
+
+        // Only the members of a group keep the digest.
+        let Ledger {
+            term,
+            applied,
+            digest,
+            epoch,
+            open,
+            latest_commits,
+            max_logged_id,
+            initial_value,
+            versions,
+            max_versions,
+            version_bytes,
+            prepared,
+            outcomes,
+            max_outcomes,
+            clock_bound,
+            lineage,
+        } = self;
+        (
+            term,
+            applied,
+            digest,
+            epoch,
+            open,
+            latest_commits,
+            max_logged_id,
+        )
+            .hash(hasher);
+        (
+            initial_value,
+            versions,
+            max_versions,
+            version_bytes,
+            prepared,
+            outcomes,
+            max_outcomes,
+            clock_bound,
+            lineage,
+        )
+            .hash(hasher);
     }
 }
 

@@ -30,19 +30,19 @@ pub(super) fn list_needed_locks(steps: &[Step], isolation: Isolation) -> LockSet
     locks.map_entries(|key, mode| (*key, *mode))
 }
 
-#[derive(Clone, Default, Debug)]
+#[derive(Clone, Hash, Default, Debug)]
 pub(super) struct LockTable {
     holders: SortedMap<u32, Holders>,
 }
 
 /// The holders of a key, in the order of their grants. A single one needs no allocation.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Holders {
     first: Holder,
     later: Vec<Holder>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 struct Holder {
     txn: TxnId,
     mode: LockMode,

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::fmt;
+use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use super::config::{Config, GroupKind};
@@ -32,6 +33,7 @@ pub(super) type GroupRecord = Either<raft::RecordOf<Ledger>, multi_paxos::Record
 pub(super) type GroupTimer = Either<raft::Timer, multi_paxos::Timer>;
 
 /// One enum for all kinds of log, so that the compiler generates the engine only once.
+#[derive(Clone, Hash)]
 pub(super) enum Log {
     Single(Box<Journal>),
     Raft(Box<Member<RaftLog>>),
@@ -230,6 +232,7 @@ impl Log {
 }
 
 /// The log of a single server.
+#[derive(Clone, Hash)]
 pub(super) struct Journal {
     /// The incarnation of the node, counted from 1.
     term: u64,
@@ -318,9 +321,17 @@ impl<R: Payload> Payload for NodeRecord<R> {
 const OWN_SERVER: ClientId = ClientId(u32::MAX);
 
 /// A member of a group with the protocol `G`, which sees the members as the nodes `0..replicas`.
+#[derive(Clone)]
 pub(super) struct Member<G: GroupMember<Ledger>> {
     process: G,
     scope: Scope<G>,
+}
+
+/// The rest of the scope is constant.
+impl<G: GroupMember<Ledger> + Hash> Hash for Member<G> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.process, self.scope.epoch_of_request).hash(state);
+    }
 }
 
 impl<G: GroupMember<Ledger>> Member<G> {
@@ -373,6 +384,7 @@ impl<G: GroupMember<Ledger>> Member<G> {
 type GroupObservation = Either<LogEvent, SlotEvent>;
 
 /// Translates the outputs of a member for its node.
+#[derive(Clone)]
 struct Scope<G: GroupMember<Ledger>> {
     /// The node of member 0.
     first_node: u32,

@@ -185,7 +185,7 @@ pub(super) enum Timer {
 }
 
 /// A site reports an event when all records that it has forced before are durable.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Event {
     /// A coordinator starts an epoch, with these unfinished transactions in its log.
     CoordinatorStarted {

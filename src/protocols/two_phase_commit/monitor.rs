@@ -8,7 +8,7 @@ use super::invariants::{self, CommitInvariants};
 use super::layout::Layout;
 use super::message::{AbortReason, Event};
 use super::node::Observation;
-use crate::base::{NodeId, SimTime, SortedMap, name_nodes_of_role};
+use crate::base::{NodeId, SimTime, SortedMap, hash_fields, name_nodes_of_role};
 use crate::monitor::{
     LogEvent, LogMonitors, Monitor, ObservationSummary, ProtocolEvents, SlotEvent, SlotMonitors,
     Subject, Violations,
@@ -25,6 +25,7 @@ const ABORT_COUNTERS: [&str; 6] = [
     "aborts_by_recovery",
 ];
 
+#[derive(Clone)]
 pub(super) struct CommitMonitor {
     layout: Layout,
     /// With Raft, the monitor of each site, by [`Layout::find_position`]. Otherwise empty.
@@ -51,6 +52,8 @@ pub(super) struct CommitMonitor {
     /// The violations of `invariants`, and copies of those of the groups.
     violations: Violations,
 }
+
+hash_fields!(CommitMonitor { raft, multi_paxos, servers, invariants, unvoted, violations } without { layout, blocking, open, aborts, coordinator_forces, participant_forces, end });
 
 impl CommitMonitor {
     pub(super) fn new(config: &Config) -> Self {

@@ -29,6 +29,7 @@ pub(super) struct NodeConfig {
     pub(super) initial_value: StoredValue,
 }
 
+#[derive(Clone, Hash)]
 pub(super) struct Node {
     config: Config,
     pub(super) site: Site,
@@ -40,6 +41,7 @@ pub(super) struct Node {
     serving: Option<Box<(Server, Role)>>,
 }
 
+#[derive(Clone, Hash)]
 enum Role {
     Coordinator(Coordinator),
     Participant(Participant),
@@ -65,7 +67,7 @@ pub(super) enum NodeRecord<G> {
 
 pub(super) type NodeTimer<G> = Either<Timer, G>;
 
-#[derive(Clone)]
+#[derive(Clone, Hash)]
 pub(super) enum Observation {
     Site(Event),
     Group(InGroup<Either<LogEvent, SlotEvent>>),

@@ -27,7 +27,7 @@ use crate::workload::{Step, StoredValue};
 /// A participant forces one record for all snapshots of the next second.
 const CLOCK_BOUND_LEAD_NS: Timestamp = 1_000_000_000;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct Participant {
     /// The id of the latest branch, or the id before the first one.
     last_id: BranchId,
@@ -43,7 +43,7 @@ pub(super) struct Participant {
     may_grant_locks: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Branch {
     id: BranchId,
     steps: Arc<[Step]>,

@@ -277,6 +277,7 @@ fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Ou
         .with_durable_writes(config.isolation != Isolation::ReadCommitted)
         .with_surviving_writes(move |state| list_surviving_writes(state, config.variant))
         .with_recovery_time(recovery)
+        .with_exploration()
         .run(scenario, seed, watcher)
 }
 

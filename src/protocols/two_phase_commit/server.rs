@@ -19,7 +19,7 @@ use crate::workload::TransactionId;
 pub(super) const MAX_PENDING_ENTRIES: u64 = 8;
 
 /// An output that waits for the forced records before it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) enum Output {
     Send(NodeId, Message, Origin),
     Reply(TransactionId, Response, Origin),
@@ -28,7 +28,7 @@ pub(super) enum Output {
 }
 
 /// An output that waits for no record.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) enum ImmediateOutput {
     Moment(&'static Moment, NodeId),
     SetTimer(Timer, SimDuration),
@@ -36,7 +36,7 @@ pub(super) enum ImmediateOutput {
 }
 
 /// The handler whose transaction an output advances, for the parts of latency.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Hash, Debug)]
 pub(super) struct Origin {
     pub(super) cause: CauseId,
     pub(super) wait: WaitReason,
@@ -60,7 +60,7 @@ impl Origin {
 }
 
 /// Exists on a single server from its start to its crash, and in a group while the node leads.
-#[derive(Clone, Debug)]
+#[derive(Clone, Hash, Debug)]
 pub(super) struct Server {
     pub(super) config: Config,
     pub(super) layout: Layout,

@@ -11,6 +11,7 @@
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::hash::{Hash, Hasher};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ use super::{
     TransactionWorkload,
 };
 use crate::balancing::BalancedRequest;
-use crate::base::{Draw, NodeId, SimDuration, SimTime};
+use crate::base::{ClientId, Draw, NodeId, SimDuration, SimTime};
 use crate::history::{Event, Function, Kind, Value};
 use crate::process::{Client, ClientContext, ClientTimer, Process, RequestId};
 use crate::workload::client::{MAX_REDIRECTS, OperationRoute, RequestRouter};
@@ -31,7 +32,7 @@ use crate::workload::{OperationSchedule, WorkloadConfig};
 /// Sends the transactions of a client to the service `S`.
 /// [`Simulation::with_transactions`](crate::run::Simulation::with_transactions) creates the clients
 /// of a scenario.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct TransactionClient<S> {
     service: S,
     config: WorkloadConfig,
@@ -53,10 +54,12 @@ pub struct TransactionClient<S> {
     next_process: u64,
     /// Process numbers whose last transaction has a known outcome.
     free_processes: Vec<u64>,
+    /// The client starts no transaction by itself.
+    awaits_orders: bool,
 }
 
 /// A transaction whose invocation is in the history.
-#[derive(Debug)]
+#[derive(Clone, Hash, Debug)]
 struct Invocation {
     process: u64,
     steps: Arc<[Step]>,
@@ -70,7 +73,7 @@ struct Invocation {
 }
 
 /// A transaction that the client has sent.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Attempt {
     invocation: Invocation,
     id: TransactionId,
@@ -200,6 +203,31 @@ impl<P: Process, S: TransactionService<P>> Client<P> for TransactionClient<S> {
         }
     }
 
+    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = true;
+
+    fn await_orders(&mut self) {
+        self.awaits_orders = true;
+    }
+
+    fn list_operations(&self, id: ClientId) -> Vec<String> {
+        self.list_orders(id)
+            .into_iter()
+            .map(|(name, ..)| name)
+            .collect()
+    }
+
+    fn start_ordered_operation(&mut self, name: &str, ctx: &mut ClientContext<P>) {
+        let mut orders = self.list_orders(ctx.id()).into_iter();
+
+        if let Some((_, steps, node)) = orders.find(|(own, ..)| own == name) {
+            // No earlier transaction has an effect on the route.
+            self.router = RequestRouter::new(node, false, SimDuration::ZERO);
+
+            let invocation = self.create_invocation(steps);
+            self.invoke(invocation, ctx);
+        }
+    }
+
     fn on_extra_time(&mut self, ctx: &mut ClientContext<P>) {
         self.schedule
             .continue_after_run(ctx.now(), &mut ctx.workload());
@@ -243,6 +271,7 @@ impl<S> TransactionClient<S> {
             waiting: VecDeque::new(),
             next_process: client.into(),
             free_processes: Vec::new(),
+            awaits_orders: false,
         };
         (0..config.clients).map(create_client).collect()
     }
@@ -272,6 +301,21 @@ impl<S> TransactionClient<S> {
         ctx.set_timer(timer, SimDuration::from_ns(pause));
     }
 
+    /// Lists each transaction that an idle client can start, with its name and its first node.
+    fn list_orders(&self, id: ClientId) -> Vec<(String, Arc<[Step]>, NodeId)> {
+        if !self.is_idle() {
+            return Vec::new();
+        }
+
+        let value = self.requests * u64::from(self.config.clients) + u64::from(id.0) + 1;
+        let is_reader = id.0 < self.config.readers;
+        let transactions = self
+            .generator
+            .borrow()
+            .list_transactions(is_reader, value as i64);
+        name_orders(transactions, self.nodes)
+    }
+
     fn is_idle(&self) -> bool {
         self.free_lanes.len() == self.lanes.len()
     }
@@ -280,6 +324,10 @@ impl<S> TransactionClient<S> {
     where
         S: TransactionService<P>,
     {
+        if self.awaits_orders {
+            return;
+        }
+
         let pause = self.schedule.choose_pause(ctx);
         if self.config.open.is_none() && pause.is_zero() {
             self.invoke_transaction(ctx);
@@ -530,6 +578,64 @@ impl<S> TransactionClient<S> {
             ..self.create_invocation(steps)
         })
     }
+}
+
+/// Two clients with orders have the same future if this is equal.
+impl<S> Hash for TransactionClient<S> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        let TransactionClient {
+            requests,
+            lanes,
+            next_process,
+            free_processes,
+            // These are constant, or have an effect only without orders.
+            service: _,
+            config: _,
+            workload: _,
+            nodes: _,
+            generator: _,
+            schedule: _,
+            router: _,
+            free_lanes: _,
+            waiting: _,
+            awaits_orders: _,
+        } = self;
+        (requests, next_process, free_processes).hash(state);
+
+        let describe = |own: &Attempt| {
+            let route = (
+                own.route.node,
+                own.route.last_chosen,
+                own.redirects,
+                own.asked.clone(),
+            );
+            (
+                own.invocation.clone(),
+                own.id,
+                route,
+                own.is_unanswered,
+                own.is_repeated,
+            )
+        };
+        Vec::from_iter(lanes.iter().flatten().map(describe)).hash(state);
+    }
+}
+
+fn name_orders(transactions: Vec<Vec<Step>>, nodes: u32) -> Vec<(String, Arc<[Step]>, NodeId)> {
+    let name_step = |step: &Step| match step {
+        Step::Read { key } => format!("read k{key}"),
+        Step::Write { key, value } => format!("write k{key}={value}"),
+        Step::Append { key, value } => format!("append k{key}={value}"),
+        Step::Add { key, amount } => format!("add k{key}={amount}"),
+    };
+
+    let mut orders = Vec::new();
+    for steps in transactions {
+        let name = Vec::from_iter(steps.iter().map(name_step)).join(", ");
+        let nodes = (0..nodes).map(NodeId);
+        orders.extend(nodes.map(|node| (format!("{name} at {node}"), Arc::from(&*steps), node)));
+    }
+    orders
 }
 
 impl Invocation {

@@ -76,6 +76,50 @@ impl TransactionGenerator {
             .collect()
     }
 
+    /// Lists the transactions that read, write or read and write each key, in the order of the keys.
+    pub(super) fn list_transactions(&self, is_reader: bool, value: i64) -> Vec<Vec<Step>> {
+        let may_read = self.read_share > 0 || is_reader;
+        let may_write = self.write_share > 0 && !is_reader;
+        let keys = 0..self.live_keys.len() as u32;
+
+        if self.config.workload == TransactionWorkload::Bank {
+            let add = |key, amount| Step::Add { key, amount };
+            let transfers = keys
+                .clone()
+                .map(|from| vec![add(from, -1), add((from + 1) % keys.end, 1)]);
+
+            let read = may_read.then(|| self.read_all_accounts().to_vec());
+            return read
+                .into_iter()
+                .chain(transfers.filter(|_| may_write))
+                .collect();
+        }
+
+        let mut all = vec![Vec::new()];
+        for key in keys {
+            let write = match self.config.workload {
+                TransactionWorkload::ListAppend => Step::Append { key, value },
+                _ => Step::Write { key, value },
+            };
+
+            for step in [
+                may_read.then_some(Step::Read { key }),
+                may_write.then_some(write),
+            ]
+            .into_iter()
+            .flatten()
+            {
+                let longer = Vec::from_iter(all.iter().map(|steps| [steps, &[step][..]].concat()));
+                all.extend(longer);
+            }
+        }
+
+        all.retain(|steps| {
+            (self.config.min_steps..=self.config.max_steps).contains(&(steps.len() as u32))
+        });
+        all
+    }
+
     fn draw_is_read(&self, draws: &mut impl Draw) -> bool {
         draws.below(self.read_share + self.write_share) < self.read_share
     }

@@ -1,0 +1,267 @@
+//! `atropos explore`: tries every order of events within bounds.
+
+mod report;
+mod scenario;
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use clap::Args;
+use report::{Counterexample, Report, Stop, describe_progress};
+use scenario::SmallWorld;
+
+use super::progress_bar::StatusLine;
+use super::run_options::parse_simulated_time;
+use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
+use crate::base::SimTime;
+use crate::check::Verdict;
+use crate::engine::{HandlerCalls, OrderedStep};
+use crate::explore::{Bounds, Ending, Exploration, Limit, Mismatch, Progress, explore};
+use crate::report::FileBatch;
+use crate::scenario::Scenario;
+use crate::sweep::{MemoryGuard, Stopwatch, count_available_threads, run_guarded, watch_search};
+use crate::timeline::{PageNotes, Timeline};
+
+const FOLDER: &str = "explored";
+const SCENARIO: &str = "scenario.toml";
+
+/// Try every order of messages, timers, syncs and crashes, within bounds
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Each bound is a number up to 30, or `any`.
+
+Examples:
+  atropos explore paxos --requests 1 --crashes 1
+  atropos explore raft --set 'bugs=[\"raft/vote-not-persisted\"]' --requests 0 --timeouts 2 --crashes 1")]
+pub(super) struct ExploreArguments {
+    /// Scenario file, the name of a shipped scenario, or that of a protocol
+    #[arg(value_name = "SCENARIO")]
+    scenario: String,
+    /// Override a value of the scenario, as in nodes=3. Can be repeated
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Operations that all clients start together
+    #[arg(long, value_name = "N", default_value = "2")]
+    requests: Limit,
+    /// Timers that fire on all nodes together
+    #[arg(long, value_name = "N", default_value = "0")]
+    timeouts: Limit,
+    /// Crashes of nodes, each with a restart
+    #[arg(long, value_name = "N", default_value = "0")]
+    crashes: Limit,
+    /// Messages that arrive once more
+    #[arg(long, value_name = "N", default_value = "0")]
+    repeats: Limit,
+    /// Timers of clients, which repeat a request or give it up
+    #[arg(long, value_name = "N", default_value = "0")]
+    retries: Limit,
+    /// With network.fifo, lost messages that later ones pass. Other links can always lose any message
+    #[arg(long, value_name = "N", default_value = "0")]
+    losses: Limit,
+    /// Number of keys that clients use [default: 1, or 2 for transactions]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4))]
+    keys: Option<u32>,
+    /// Make each write durable at once. That gives far fewer states, and hides each missing sync
+    #[arg(long)]
+    instant_syncs: bool,
+    /// Stop after this much real time, such as 10m
+    #[arg(long = "for", value_name = "TIME", value_parser = parse_simulated_time)]
+    time: Option<SimTime>,
+    /// Print the result as one JSON object
+    #[arg(long)]
+    pub(super) json: bool,
+    /// Write a counterexample to DIR/SCENARIO/explored/
+    #[arg(long, value_name = "DIR", default_value = results_folder::DEFAULT)]
+    out: PathBuf,
+    /// Number of threads [default: number of cores]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
+    threads: Option<u16>,
+}
+
+impl ExploreArguments {
+    fn bounds(&self) -> Bounds {
+        Bounds([
+            self.requests,
+            self.timeouts,
+            self.crashes,
+            self.repeats,
+            self.retries,
+            self.losses,
+        ])
+    }
+}
+
+pub(super) fn explore_scenario(
+    args: &ExploreArguments,
+    session: &mut CommandContext,
+) -> Result<()> {
+    let world = SmallWorld::load(args, session.protocols)?;
+    session.interrupt.listen_for_signals()?;
+
+    let watch = Stopwatch::start();
+    let (exploration, stop) = search(args, &world.scenario, watch, session)?;
+
+    let mut counterexample = None;
+    match &exploration.ending {
+        Ending::Exit => {
+            let message = "a node calls `ctx.exit`, and an exploration has no process that ends";
+            return Err(CommandError::Input(message.to_owned()));
+        }
+        Ending::Violation { check, steps } => {
+            let folder =
+                results_folder::prepare_results_folder(&args.out, &world.scenario, session);
+            counterexample = confirm(&world, (check, steps), &folder.join(FOLDER), session)?;
+        }
+        Ending::Complete | Ending::Stopped => {}
+    }
+
+    let is_cut_short = matches!(stop, Some(Stop::Interrupt | Stop::EndlessHandler(_)));
+    if counterexample.is_none() && !is_cut_short {
+        exploration.audit_fingerprints().map_err(explain_mismatch)?;
+    }
+
+    let report = Report {
+        world: &world,
+        bounds: args.bounds(),
+        exploration: &exploration,
+        stop,
+        counterexample,
+        seconds: watch.elapsed_seconds(),
+    };
+    session.exit_code = match (&exploration.ending, report.decide_verdict()) {
+        _ if report.stop == Some(Stop::Interrupt) => ExitCode::Interrupted,
+        (_, Verdict::Valid) => ExitCode::Success,
+        (_, Verdict::Invalid) => ExitCode::Violation,
+        (Ending::Violation { .. }, _) => ExitCode::Mismatch,
+        _ => ExitCode::Unknown,
+    };
+
+    if args.json {
+        session.write_json(&report.to_json())?;
+    }
+    Ok(report.print(session)?)
+}
+
+fn search(
+    args: &ExploreArguments,
+    scenario: &Scenario,
+    watch: Stopwatch,
+    session: &CommandContext,
+) -> Result<(Exploration, Option<Stop>)> {
+    let latest = Arc::<Mutex<Progress>>::default();
+    let shown = Arc::clone(&latest);
+    let describe = move || describe_progress(&shown.lock().unwrap_or_else(PoisonError::into_inner));
+    let _status = (!session.quiet).then(|| StatusLine::show(watch, true, describe));
+
+    let mut memory = MemoryGuard::new(scenario.limits.memory_bytes);
+    let mut stop = None;
+    let mut may_continue = |progress: &Progress| {
+        *latest.lock().unwrap_or_else(PoisonError::into_inner) = *progress;
+
+        if session.interrupt.is_interrupted() {
+            stop = Some(Stop::Interrupt);
+        } else if args
+            .time
+            .is_some_and(|limit| watch.elapsed_seconds() >= limit.as_secs_f64())
+        {
+            stop = Some(Stop::Time);
+        } else if !memory.has_room_for_reserves() {
+            stop = Some(Stop::Memory);
+        }
+        stop.is_none()
+    };
+
+    let threads = args
+        .threads
+        .map_or_else(count_available_threads, usize::from);
+    let explore = |may_continue: &mut dyn FnMut(&Progress) -> bool| {
+        explore(
+            session.runner,
+            scenario,
+            args.bounds(),
+            threads,
+            may_continue,
+        )
+    };
+
+    let watched = watch_search(scenario, &session.interrupt, &mut |report_progress| {
+        explore(&mut |progress| {
+            report_progress();
+            may_continue(progress)
+        })
+    });
+
+    // As for a run, a second search stops just before the endless call, and describes it.
+    let exploration = watched.unwrap_or_else(|number| {
+        let repeat = || explore(&mut |_| !session.interrupt.is_interrupted());
+        let (repeated, call) = HandlerCalls::refuse_from(number, repeat);
+        stop = Some(call.map_or(Stop::Interrupt, Stop::EndlessHandler));
+
+        let mut repeated = repeated?;
+        repeated.ending = Ending::Stopped;
+        repeated.progress = *latest.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(repeated)
+    });
+
+    let Some(exploration) = exploration else {
+        return Err(CommandError::Input(format!(
+            "the protocol `{}` cannot be explored\n\
+             help: for a protocol of your own, add `explore = true;` at the end of `protocol!`, or call \
+             `with_exploration` directly before `Simulation::run`",
+            scenario.protocol
+        )));
+    };
+
+    // The tables of states have a limit of their own.
+    let stop = stop.or((exploration.ending == Ending::Stopped).then_some(Stop::Memory));
+    Ok((exploration, stop))
+}
+
+/// Runs the steps, and saves them. Returns `None` if the run does not fail in the same way.
+fn confirm(
+    world: &SmallWorld,
+    (check, steps): (&str, &[OrderedStep]),
+    folder: &Path,
+    session: &CommandContext,
+) -> Result<Option<Counterexample>> {
+    let text = world.write_counterexample(check, steps);
+    let scenario = world.read(&text, session.protocols)?;
+
+    let run = run_guarded(
+        session.runner,
+        &scenario,
+        scenario.seed,
+        &mut (),
+        &session.interrupt,
+    )?;
+    let is_failed =
+        |one: &&crate::run::CheckResult| one.name == check && one.verdict == Verdict::Invalid;
+    let Some(failed) = run.checks.iter().find(is_failed) else {
+        return Ok(None);
+    };
+
+    let timeline = Timeline::record_again(session.runner, &scenario, &run, &|| true);
+    let page = timeline.render_page(&run, &PageNotes::default());
+
+    let mut batch = FileBatch::new(folder)?;
+    batch.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
+    batch.write(results_folder::TIMELINE, |file| {
+        file.write_all(page.as_bytes())
+    })?;
+    batch.save_files()?;
+
+    Ok(Some(Counterexample {
+        detail: failed.detail.clone().unwrap_or_default(),
+        file: folder.join(SCENARIO),
+    }))
+}
+
+fn explain_mismatch(Mismatch { actor, input }: Mismatch) -> CommandError {
+    let owner = actor.map_or("the monitor".to_owned(), |actor| actor.to_string());
+
+    CommandError::Input(format!(
+        "two states of {owner} have the same `Hash`, but react differently to {input}, so the search has missed states\n\
+         help: derive `Hash` for each type within that state, and keep no state in a `static` or behind an `Rc` that copies share"
+    ))
+}

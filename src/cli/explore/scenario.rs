@@ -1,0 +1,236 @@
+//! Reduces a scenario to what an exploration uses, and adds the steps of a counterexample.
+
+use std::path::Path;
+
+use super::ExploreArguments;
+use crate::base::keys::{SettingValue, Settings};
+use crate::base::{Latency, NodeId, SimDuration, SimTime, pluralize};
+use crate::cli::{CommandError, Result, scenario_file, warnings};
+use crate::engine::{Deed, OrderedStep, find_time_of_step};
+use crate::explore::{Budget, Limit};
+use crate::report::palette::escape_for_terminal;
+use crate::scenario::pins::PINNED_ORDER;
+use crate::scenario::{
+    NEWEST_EDITION, NodeKind, ProtocolSpec, Reader, Scenario, Source, find_name_within_two_edits,
+};
+use crate::shrink::{Draft, TOP};
+
+/// The smallest cluster in which a majority is not everybody.
+const NODES: u64 = 3;
+/// A state has a number for each node, and a search of more would never end.
+const MAX_NODES: u32 = 32;
+const MAX_CLIENTS: u32 = 30;
+
+/// The keys that have a meaning without time and chance, beside those of the protocol.
+const KEPT_KEYS: [(&str, &[&str]); 6] = [
+    (TOP, &["edition", "protocol", "nodes", "bugs"]),
+    (
+        "[clients]",
+        &[
+            "count",
+            "reads",
+            "writes",
+            "cas",
+            "readers",
+            "serving_nodes_only",
+        ],
+    ),
+    ("[network]", &["fifo"]),
+    ("[disk]", &["torn"]),
+    ("[check]", &["levels"]),
+    ("[limits]", &["memory_bytes"]),
+];
+
+pub(super) struct SmallWorld {
+    pub(super) scenario: Scenario,
+    /// The keys and tables of the original that have no effect.
+    pub(super) unused: Vec<String>,
+    draft: Draft,
+}
+
+impl SmallWorld {
+    pub(super) fn load(args: &ExploreArguments, protocols: &[ProtocolSpec]) -> Result<Self> {
+        let original = load_original(args, protocols)?;
+        check_arguments(args, &original).map_err(CommandError::Input)?;
+
+        let mut draft = Draft::new(&original);
+        let unused = remove_unused_keys(&mut draft, &original.protocol);
+        add_bounds(&mut draft, args, &original);
+
+        let scenario = read(&draft.to_toml(), &original.name, protocols)?;
+        let world = SmallWorld {
+            scenario,
+            unused,
+            draft,
+        };
+
+        world.print_warnings(args, protocols)?;
+        Ok(world)
+    }
+
+    /// The reader warns of the keys and bugs that no fault gives an effect, so it gets an order with a crash.
+    fn print_warnings(&self, args: &ExploreArguments, protocols: &[ProtocolSpec]) -> Result<()> {
+        let crash = args
+            .bounds()
+            .allows(Budget::Crashes)
+            .then_some(OrderedStep {
+                actor: NodeId(0).into(),
+                deed: Deed::Crashes(Vec::new()),
+            });
+        let text = add_steps(self.draft.clone(), crash.as_slice()).to_toml();
+
+        for warning in &self.read(&text, protocols)?.warnings {
+            warnings::print_message(&escape_for_terminal(&warning.message));
+        }
+        Ok(())
+    }
+
+    pub(super) fn read(&self, text: &str, protocols: &[ProtocolSpec]) -> Result<Scenario> {
+        read(text, &self.scenario.name, protocols)
+    }
+
+    pub(super) fn write_counterexample(&self, check: &str, steps: &[OrderedStep]) -> String {
+        let mut draft = self.draft.clone().expect_violation(Some(check));
+        draft.set_duration(find_time_of_step(steps.len()).since(SimTime::ZERO));
+
+        let length = pluralize(steps.len() as u64, "step", "steps");
+        let description = format!("The check `{check}` fails after {length}.");
+        (draft.section_mut(TOP)).insert_setting("description", SettingValue::Text(description));
+
+        add_steps(draft, steps).to_toml()
+    }
+}
+
+fn add_steps(mut draft: Draft, steps: &[OrderedStep]) -> Draft {
+    let steps = SettingValue::Texts(steps.iter().map(OrderedStep::to_string).collect());
+    let header = format!("[{}]", PINNED_ORDER.name);
+
+    draft.section_mut(&header).insert_setting("steps", steps);
+    draft
+}
+
+fn load_original(args: &ExploreArguments, protocols: &[ProtocolSpec]) -> Result<Scenario> {
+    let name = &args.scenario;
+    let names = Vec::from_iter(protocols.iter().map(|protocol| protocol.name));
+
+    match find_name_within_two_edits(name, &names).filter(|_| !Path::new(name).is_file()) {
+        Some(protocol) if protocol == name => {}
+        Some(protocol)
+            if !name.contains('/') && scenario_file::ScenarioText::read(name).is_err() =>
+        {
+            return Err(CommandError::Input(format!(
+                "`{name}` is no scenario and no protocol; did you mean `{protocol}`?"
+            )));
+        }
+        _ => return Ok(scenario_file::read_scenario_and_files(protocols, name, &args.set)?.0),
+    }
+
+    let text = format!("edition = {NEWEST_EDITION}\nprotocol = \"{name}\"\n");
+    let path = format!("{name}.toml");
+    scenario_file::read_scenario_from_text(protocols, Path::new(&path), &text, &args.set)
+}
+
+fn check_arguments(args: &ExploreArguments, original: &Scenario) -> Result<(), String> {
+    if original.private().node_kind != NodeKind::Model {
+        let message = "only a protocol in Rust can be explored, because the state of a program cannot be copied";
+        return Err(format!(
+            "{message}\nhelp: `atropos sweep` searches this scenario"
+        ));
+    }
+    if original.nodes > MAX_NODES {
+        let nodes = original.nodes;
+        return Err(format!(
+            "{nodes} nodes are too many to explore: expected at most {MAX_NODES}, as with `--set nodes=3`"
+        ));
+    }
+    if args.losses != Limit::Count(0) && !original.network.fifo {
+        return Err(
+            "`--losses` needs `network.fifo = true`: other links lose any message already"
+                .to_owned(),
+        );
+    }
+    Ok(())
+}
+
+fn read(text: &str, name: &str, protocols: &[ProtocolSpec]) -> Result<Scenario> {
+    let source = Source {
+        path: super::SCENARIO,
+        name: name.to_owned(),
+        text: text.as_bytes(),
+    };
+    Reader::new(protocols)
+        .read(source)
+        .map_err(CommandError::Scenario)
+}
+
+/// Returns their names.
+fn remove_unused_keys(draft: &mut Draft, protocol: &str) -> Vec<String> {
+    let own = format!("[{protocol}]");
+    let mut unused = Vec::new();
+
+    draft.tables.retain_mut(|table| {
+        // A node gets later settings at a restart after that time, and no time passes.
+        let is_at_start = table
+            .settings
+            .duration("since")
+            .is_none_or(SimDuration::is_zero);
+        if table.header == own || (table.header == "[[node_settings]]" && is_at_start) {
+            return true;
+        }
+
+        let Some((_, kept)) = KEPT_KEYS.iter().find(|(header, _)| *header == table.header) else {
+            unused.push(table.header.clone());
+            return false;
+        };
+
+        let section = table.header.trim_matches(['[', ']']);
+        let keys = Vec::from_iter(table.settings.iter().map(|(key, _)| key));
+        for key in keys.into_iter().filter(|key| !kept.contains(key)) {
+            table.settings.remove_setting(key);
+            unused.push(
+                format!("{section}.{key}")
+                    .trim_start_matches('.')
+                    .to_owned(),
+            );
+        }
+        true
+    });
+
+    unused.dedup();
+    unused
+}
+
+fn add_bounds(draft: &mut Draft, args: &ExploreArguments, original: &Scenario) {
+    let set_count = |table: &mut Settings, key, count: u32| {
+        table.insert_setting(key, SettingValue::Count(count.into()));
+    };
+
+    let top = draft.section_mut(TOP);
+    if !top.has_key("nodes") && original.role_keys.is_empty() {
+        top.insert_setting("nodes", SettingValue::Count(NODES));
+    }
+
+    let clients = match args.requests {
+        Limit::Count(requests) => original.clients.clients.min(requests.into()),
+        Limit::Any => original.clients.clients.min(MAX_CLIENTS),
+    };
+    let keys = args
+        .keys
+        .unwrap_or(1 + u32::from(original.transactions().is_some()));
+
+    let table = draft.section_mut("[clients]");
+    set_count(table, "count", clients);
+    set_count(table, "keys", keys);
+    if table.has_key("readers") {
+        set_count(table, "readers", original.clients.readers.min(clients));
+    }
+
+    // Only whether this time is 0 has an effect.
+    let sync = Latency::Constant(SimDuration::from_ms(u64::from(!args.instant_syncs)));
+    let disk = draft.section_mut("[disk]");
+    disk.insert_setting("sync", SettingValue::Latency(sync));
+
+    if args.instant_syncs {
+        disk.remove_setting("torn");
+    }
+}

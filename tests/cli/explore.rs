@@ -1,0 +1,175 @@
+//! `atropos explore`, and the runs of its counterexamples.
+
+use serde_json::{Value, json};
+
+use crate::folder::Folder;
+
+fn explore(folder: &Folder, arguments: &str, code: i32) -> Value {
+    let ended = folder.atropos(&format!("explore {arguments} --json"));
+    serde_json::from_str(&ended.with(code).out).unwrap()
+}
+
+#[test]
+fn each_protocol_is_valid_within_small_bounds() {
+    let folder = Folder::new("explore");
+
+    for (arguments, assumptions) in [
+        ("paxos --requests 1", json!([])),
+        (
+            "abd --requests 1 --crashes 1 --instant-syncs",
+            json!(["instant-syncs"]),
+        ),
+        (
+            "epaxos --requests 1 --instant-syncs --set network.fifo=true",
+            json!(["stopped-clocks", "instant-syncs", "fifo"]),
+        ),
+        (
+            "raft --requests 1 --timeouts 1 --instant-syncs --set nodes=2",
+            json!(["stopped-clocks", "fixed-draws", "instant-syncs"]),
+        ),
+        (
+            "two-phase-commit --set two-phase-commit.max_steps=1 --set clients.count=1",
+            json!(["stopped-clocks"]),
+        ),
+    ] {
+        let found = explore(&folder, arguments, 0);
+        assert_eq!(found["assumptions"], assumptions, "{arguments}");
+        assert!(found["states"].as_u64() > Some(100), "{found}");
+    }
+    assert_eq!(folder.files("."), [""; 0]);
+}
+
+#[test]
+fn counterexample_is_a_scenario_that_fails_only_with_its_bug() {
+    let folder = Folder::new("explore");
+
+    for (bug, bounds, check) in [
+        (
+            "raft/vote-not-persisted",
+            "--requests 0 --timeouts 2 --crashes 1",
+            "election-safety",
+        ),
+        (
+            "abd/acknowledges-before-sync",
+            "--requests 1 --crashes 1",
+            "register-monotonicity",
+        ),
+        (
+            "paxos/quorums-do-not-meet",
+            "--instant-syncs",
+            "one-value-per-slot",
+        ),
+        (
+            "two-phase-commit/votes-before-logging",
+            "--requests 1 --crashes 1 --timeouts 1",
+            "no-lone-decision",
+        ),
+    ] {
+        let (protocol, _) = bug.split_once('/').unwrap();
+        let found = explore(&folder, &format!("{protocol} --set bugs={bug} {bounds}"), 1);
+        let found = &found["counterexample"];
+        assert_eq!(found["check"], check);
+
+        let file = found["file"].as_str().unwrap();
+        let run = folder.atropos(&format!("run {file}")).with(0);
+        assert!(
+            run.out.contains("explanation") && run.err.is_empty(),
+            "{run:?}"
+        );
+
+        let fixed = folder.atropos(&format!("run {file} --set bugs=[] --json"));
+        let fixed: Value = serde_json::from_str(&fixed.out).unwrap();
+        assert_ne!(fixed["verdict"], "invalid", "{bug}");
+        assert!(!run.out.contains("could not occur"), "{run:?}");
+    }
+}
+
+#[test]
+fn run_names_an_impossible_step() {
+    let folder = Folder::new("explore");
+
+    let steps = "['n0 fires Election', 'n1 receives 9 of n0', 'n1 loses 1 of n0', 'n2 fires Nothing', 'n2 crashes']";
+    folder.write(
+        "test.toml",
+        format!("protocol = 'raft'\nnodes = 3\npinned_order.steps = {steps}"),
+    );
+
+    let run = folder.atropos("run test.toml");
+    let line = "2 steps of the pinned order could not occur, first step 2: n1 receives 9 of n0";
+    assert!(run.out.contains(line), "{run:?}");
+}
+
+#[test]
+fn violation_of_the_history_is_found() {
+    let folder = Folder::new("explore");
+    let arguments = "raft --set nodes=1 --set bugs=raft/repeats-commands --set clients.count=1 --timeouts 1 --instant-syncs";
+
+    // The write takes effect again after another one, and a read sees that.
+    let found = explore(&folder, &format!("{arguments} --requests 3 --repeats 1"), 1);
+    assert_eq!(found["counterexample"]["check"], "linearizability");
+    explore(&folder, &format!("{arguments} --requests 3"), 0);
+}
+
+#[test]
+fn answer_is_unknown_without_a_success_or_at_a_limit() {
+    let folder = Folder::new("explore");
+
+    for (arguments, reason) in [
+        ("raft --requests 1", "no-success"),
+        ("paxos --requests any --for 1ms", "time"),
+        #[cfg(target_os = "linux")]
+        (
+            "paxos --requests any --set limits.memory_bytes=80000000",
+            "memory",
+        ),
+    ] {
+        assert_eq!(explore(&folder, arguments, 3)["reason"], reason);
+    }
+}
+
+#[test]
+fn keys_without_an_effect_are_named() {
+    let folder = Folder::new("explore");
+    let keys = "network.loss = 0.1\nclients.think = '1s'\nfaults = [{ kind = 'crash', target = 0, at = '1s' }]";
+    folder.write(
+        "test.toml",
+        format!("protocol = 'paxos'\nnodes = 2\n{keys}"),
+    );
+
+    let found = explore(&folder, "test.toml --requests 1", 0);
+    assert_eq!(
+        found["unused"],
+        json!(["network.loss", "clients.think", "[[faults]]"])
+    );
+}
+
+#[test]
+fn what_cannot_be_explored_is_refused() {
+    let folder = Folder::new("explore");
+
+    for (arguments, message) in [
+        ("multi-paxos", "`multi-paxos` cannot be explored"),
+        ("paxso", "did you mean `paxos`?"),
+        ("paxos --crashes 31", "from 0 to 30, or `any`"),
+        ("paxos --losses 1", "needs `network.fifo = true`"),
+        ("paxos --set nodes=40", "too many to explore"),
+    ] {
+        let errors = folder.atropos(&format!("explore {arguments}")).with(2).err;
+        assert!(errors.contains(message), "{errors}");
+    }
+}
+
+#[test]
+fn invalid_step_has_its_line() {
+    let folder = Folder::new("explore");
+    folder.write(
+        "test.toml",
+        "protocol = 'paxos'\nnodes = 3\n[pinned_order]\nsteps = [\n'n0 crashes',\n'n3 crashes',\n]",
+    );
+
+    let errors = folder.atropos("run test.toml").with(2).err;
+    assert!(
+        errors.contains("invalid step") && errors.contains("test.toml:6:"),
+        "{errors}"
+    );
+}
