@@ -81,6 +81,12 @@ const SECONDS_PER_LINE: u64 = 30;
 pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContext) -> Result<()> {
     let (scenario, files) =
         scenario_file::load_scenario_and_files(session.protocols, &args.scenario, &args.set)?;
+    if scenario.pins.order.is_some() {
+        let message = "a scenario with `[pinned_order]` cannot be shrunk\n\
+            help: `explore` finds a shortest order, and `run` explains it";
+        return Err(message.to_owned().into());
+    }
+
     scenario_file::prepare_programs(&scenario)?;
     session.interrupt.listen_for_signals()?;
 

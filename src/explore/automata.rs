@@ -1,10 +1,11 @@
 //! Numbers the states of each part, and calls its handler once for each state and input.
 
+use std::cell::Cell;
 use std::hash::Hash;
 
 use crate::base::{Address, ClientId, HashTable, NodeId, SimTime};
 use crate::engine::{RunningHandler, Uses};
-use crate::run::{ExploredSystem, Input, PANIC, Part, Reaction, catch_panic};
+use crate::run::{ExploredSystem, Input, LIMITS, PANIC, Part, Reaction, catch_panic};
 
 /// Gives each distinct value a number, from 0.
 pub(super) struct Numbered<T> {
@@ -43,6 +44,7 @@ pub(super) struct Automata {
     pub(super) reactions: Numbered<Reaction>,
     pub(super) uses: Uses,
     pub(super) has_evidence: bool,
+    has_refused_call: Cell<bool>,
 }
 
 pub(super) struct Automaton {
@@ -91,6 +93,7 @@ impl Automata {
             reactions: Numbered::new(),
             uses: Uses::default(),
             has_evidence: false,
+            has_refused_call: Cell::new(false),
         }
     }
 
@@ -112,11 +115,6 @@ impl Automata {
             Some(node) => Some(node.index()).filter(|part| *part < self.nodes),
             None => Some(self.nodes + address.index()).filter(|part| *part < self.count_actors()),
         }
-    }
-
-    pub(super) fn count_states_of_actors(&self) -> u64 {
-        let actors = self.parts[..self.count_actors()].iter();
-        actors.map(|part| part.states.len() as u64).sum()
     }
 
     pub(super) fn call(&mut self, part: usize, from: u32, input: u32) -> Call {
@@ -161,11 +159,22 @@ impl Automata {
             RunningHandler::enter_with_kind("step", actor, SimTime::ZERO, || input.describe())
         };
 
+        let mut is_refused = true;
         let reaction = catch_panic(|| {
             let _running = (part < self.count_actors()).then(enter);
+            is_refused = false;
             state.apply(input)
         })
         .ok();
+
+        // The first refused call would never return. Later ones have no effect, so the search ends at the first.
+        if is_refused {
+            return Reaction {
+                violation: (!self.has_refused_call.replace(true)).then_some(LIMITS),
+                ..Reaction::default()
+            };
+        }
+
         let is_sound = |reaction: &Reaction| {
             (reaction.sent.iter()).all(|packet| self.find_actor(packet.to).is_some())
         };

@@ -46,8 +46,6 @@ pub(crate) struct Exploration {
     pub(crate) has_evidence: bool,
     pub(crate) checks: Vec<&'static str>,
     pub(crate) omitted_checks: Vec<&'static str>,
-    /// The number of the states of single nodes and clients.
-    pub(crate) local_states: u64,
     model: Model,
 }
 
@@ -115,7 +113,6 @@ pub(crate) fn explore(
         has_evidence: model.automata.has_evidence,
         checks,
         omitted_checks,
-        local_states: model.automata.count_states_of_actors(),
         model,
     })
 }

@@ -39,6 +39,7 @@ impl<'p> Decoder<'p> {
         self.top = self.decode_top_level_keys();
         let mut liveness = self.decode_section(&LIVENESS, &[]);
         self.lengthen_run_of_preset(&liveness);
+        self.end_run_after_order();
 
         let nodes = self.top.settings.count("nodes").map(|nodes| nodes as u32);
         let duration = self.top.settings.duration("duration");

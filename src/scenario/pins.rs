@@ -7,7 +7,7 @@ use toml::Spanned;
 use super::Scenario;
 use super::decode::{DecodedTable, Decoder};
 use super::sections::YEAR;
-use crate::base::keys::{KeyKind, Section, SettingType, Target, keys};
+use crate::base::keys::{KeyKind, Section, SettingType, SettingValue, Target, keys};
 use crate::base::{Address, ClientId, Latency, LinkId, NodeId, Seed, SimDuration, SimTime};
 use crate::engine::{
     DOWNTIME, Deed, DrawPurpose, OrderedStep, Pin, PinSubject, PinnedOperation, Pins,
@@ -83,7 +83,8 @@ pub(crate) const PINNED_ORDER: Section = Section {
     name: "pinned_order",
     doc: "The order of all events of a run, which `atropos explore` writes. The steps occur one \
           millisecond apart, and nothing else occurs: other messages are dropped, other timers and \
-          syncs never end, and the clocks of the nodes stand still.",
+          syncs never end, and the clocks of the nodes stand still. Without `duration`, the run ends \
+          after the last step.",
     keys: keys! {
         /// What the nodes and clients do, as in "n1 receives 2 of n0" for the second message of that
         /// link. A step that is impossible at its time is skipped.
@@ -144,6 +145,20 @@ impl Scenario {
 }
 
 impl Decoder<'_> {
+    /// Nothing occurs after the last step.
+    pub(super) fn end_run_after_order(&mut self) {
+        let section = self.root.get(PINNED_ORDER.name);
+        let steps =
+            section.and_then(|section| section.get_ref().get("steps")?.get_ref().as_array());
+
+        if let Some(steps) = steps.filter(|_| !self.top.keys.contains_key("duration")) {
+            let duration = find_time_of_step(steps.len()).since(SimTime::ZERO);
+            self.top
+                .settings
+                .set_default_value("duration", SettingValue::Duration(duration));
+        }
+    }
+
     /// `workload` is `None` if `[clients]` has an error.
     pub(super) fn decode_pins(&mut self, workload: Option<&WorkloadConfig>) -> Arc<Pins> {
         let mut pins = Pins::default();
@@ -190,7 +205,7 @@ impl Decoder<'_> {
             .top
             .settings
             .duration("duration")
-            .is_some_and(|duration| duration <= last)
+            .is_some_and(|duration| duration <= last && !steps.is_empty())
         {
             let label = format!("the last one occurs at {last}, so `duration` must be longer");
             self.add_error(

@@ -138,7 +138,7 @@ impl Draft {
             .retain(|table| table.header != FAULTS || keep(&table.settings));
     }
 
-    pub(crate) fn set_duration(&mut self, duration: SimDuration) {
+    pub(super) fn set_duration(&mut self, duration: SimDuration) {
         self.section_mut(TOP)
             .insert_setting("duration", SettingValue::Duration(duration));
         self.retain_faults(|fault| fault.duration("at").is_none_or(|at| at < duration));

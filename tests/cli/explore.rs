@@ -35,6 +35,7 @@ fn each_protocol_is_valid_within_small_bounds() {
         let found = explore(&folder, arguments, 0);
         assert_eq!(found["assumptions"], assumptions, "{arguments}");
         assert!(found["states"].as_u64() > Some(100), "{found}");
+        assert!(found["nodes"].as_u64() <= Some(3), "{found}");
     }
     assert_eq!(folder.files("."), [""; 0]);
 }
@@ -82,6 +83,33 @@ fn counterexample_is_a_scenario_that_fails_only_with_its_bug() {
         assert_ne!(fixed["verdict"], "invalid", "{bug}");
         assert!(!run.out.contains("could not occur"), "{run:?}");
     }
+}
+
+#[test]
+fn counterexample_survives_a_folder_that_cannot_be_written_and_is_not_shrunk() {
+    let folder = Folder::new("explore");
+    let arguments = "raft --set bugs=raft/vote-not-persisted --requests 0 --timeouts 2 --crashes 1";
+
+    folder.write("file", "");
+    let ended = folder
+        .atropos(&format!("explore {arguments} --out file"))
+        .with(2);
+    assert!(ended.out.contains("fires Election"), "{ended:?}");
+
+    explore(&folder, arguments, 1);
+    let ended = folder
+        .atropos("shrink results/raft/explored/raft-order.toml")
+        .with(2);
+    assert!(ended.err.contains("cannot be shrunk"), "{ended:?}");
+}
+
+#[test]
+fn order_without_steps_is_a_run_of_the_starts() {
+    let folder = Folder::new("explore");
+    folder.write("test.toml", "protocol = 'raft'\npinned_order.steps = []");
+
+    let run = folder.atropos("run test.toml").with(3);
+    assert!(run.out.contains("in 0.001 simulated seconds"), "{run:?}");
 }
 
 #[test]

@@ -198,15 +198,18 @@ fn exploration_names_the_endless_handler() {
     let arguments = "explore loop.toml --requests 1 --timeouts 1";
 
     for (mistake, handler) in [
-        ("start", "of n0 for its start"),
-        ("message", "of n1 for `Ping` from n0"),
-        ("recurses", "of n0 for the timer `Tick`"),
+        ("start", "0 steps, the handler `start` of n0"),
+        (
+            "message",
+            "2 steps, the handler `on_message` of n1 for `Ping`",
+        ),
+        ("recurses", "1 step, the handler `on_timer` of n0"),
     ] {
         let out = call(&folder, &format!("{mistake}{ALWAYS}"), arguments)
             .with(3)
             .out;
         assert!(
-            out.contains(&format!("the handler {handler} does not return")),
+            out.contains(&format!("Inconclusive: after {handler}")),
             "{out}"
         );
     }

@@ -16,15 +16,15 @@ use super::run_options::parse_simulated_time;
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
 use crate::base::SimTime;
 use crate::check::Verdict;
-use crate::engine::{HandlerCalls, OrderedStep};
+use crate::engine::HandlerCalls;
 use crate::explore::{Bounds, Ending, Exploration, Limit, Mismatch, Progress, explore};
 use crate::report::FileBatch;
+use crate::run::{CheckResult, LIMITS};
 use crate::scenario::Scenario;
 use crate::sweep::{MemoryGuard, Stopwatch, count_available_threads, run_guarded, watch_search};
 use crate::timeline::{PageNotes, Timeline};
 
 const FOLDER: &str = "explored";
-const SCENARIO: &str = "scenario.toml";
 
 /// Try every order of messages, timers, syncs and crashes, within bounds
 #[derive(Debug, Args)]
@@ -103,6 +103,7 @@ pub(super) fn explore_scenario(
     let (exploration, stop) = search(args, &world.scenario, watch, session)?;
 
     let mut counterexample = None;
+    let mut saved = Ok(());
     match &exploration.ending {
         Ending::Exit => {
             let message = "a node calls `ctx.exit`, and an exploration has no process that ends";
@@ -111,7 +112,13 @@ pub(super) fn explore_scenario(
         Ending::Violation { check, steps } => {
             let folder =
                 results_folder::prepare_results_folder(&args.out, &world.scenario, session);
-            counterexample = confirm(&world, (check, steps), &folder.join(FOLDER), session)?;
+            let text = world.write_counterexample(check, steps);
+
+            if let Some((detail, page)) = confirm(&world, check, &text, session)? {
+                let file = save(&world, &folder.join(FOLDER), &text, page.as_deref());
+                let file = file.map_err(|error| saved = Err(error)).ok();
+                counterexample = Some(Counterexample { detail, file });
+            }
         }
         Ending::Complete | Ending::Stopped => {}
     }
@@ -133,14 +140,16 @@ pub(super) fn explore_scenario(
         _ if report.stop == Some(Stop::Interrupt) => ExitCode::Interrupted,
         (_, Verdict::Valid) => ExitCode::Success,
         (_, Verdict::Invalid) => ExitCode::Violation,
-        (Ending::Violation { .. }, _) => ExitCode::Mismatch,
+        (Ending::Violation { .. }, _) if report.stop.is_none() => ExitCode::Mismatch,
         _ => ExitCode::Unknown,
     };
 
     if args.json {
         session.write_json(&report.to_json())?;
     }
-    Ok(report.print(session)?)
+    // A folder that cannot be written must not waste the search.
+    report.print(session)?;
+    saved
 }
 
 fn search(
@@ -199,7 +208,9 @@ fn search(
         stop = Some(call.map_or(Stop::Interrupt, Stop::EndlessHandler));
 
         let mut repeated = repeated?;
-        repeated.ending = Ending::Stopped;
+        if !matches!(repeated.ending, Ending::Violation { check: LIMITS, .. }) {
+            repeated.ending = Ending::Stopped;
+        }
         repeated.progress = *latest.lock().unwrap_or_else(PoisonError::into_inner);
         Some(repeated)
     });
@@ -207,6 +218,7 @@ fn search(
     let Some(exploration) = exploration else {
         return Err(CommandError::Input(format!(
             "the protocol `{}` cannot be explored\n\
+             help: of the built-in protocols, `paxos`, `abd`, `two-phase-commit`, `raft` and `epaxos` can\n\
              help: for a protocol of your own, add `explore = true;` at the end of `protocol!`, or call \
              `with_exploration` directly before `Simulation::run`",
             scenario.protocol
@@ -218,16 +230,15 @@ fn search(
     Ok((exploration, stop))
 }
 
-/// Runs the steps, and saves them. Returns `None` if the run does not fail in the same way.
+/// Runs a counterexample. Returns the message of the check and the timeline, or `None` if the run
+/// does not fail in the same way.
 fn confirm(
     world: &SmallWorld,
-    (check, steps): (&str, &[OrderedStep]),
-    folder: &Path,
+    check: &str,
+    text: &str,
     session: &CommandContext,
-) -> Result<Option<Counterexample>> {
-    let text = world.write_counterexample(check, steps);
-    let scenario = world.read(&text, session.protocols)?;
-
+) -> Result<Option<(String, Option<String>)>> {
+    let scenario = world.read(text, session.protocols)?;
     let run = run_guarded(
         session.runner,
         &scenario,
@@ -235,26 +246,41 @@ fn confirm(
         &mut (),
         &session.interrupt,
     )?;
-    let is_failed =
-        |one: &&crate::run::CheckResult| one.name == check && one.verdict == Verdict::Invalid;
-    let Some(failed) = run.checks.iter().find(is_failed) else {
-        return Ok(None);
-    };
 
-    let timeline = Timeline::record_again(session.runner, &scenario, &run, &|| true);
-    let page = timeline.render_page(&run, &PageNotes::default());
+    let is_endless = check == LIMITS;
+    let verdict = if is_endless {
+        Verdict::Unknown
+    } else {
+        Verdict::Invalid
+    };
+    let is_failed = |one: &&CheckResult| one.name == check && one.verdict == verdict;
+
+    let render_page = || {
+        let timeline = Timeline::record_again(session.runner, &scenario, &run, &|| true);
+        timeline.render_page(&run, &PageNotes::default())
+    };
+    Ok(run.checks.iter().find(is_failed).map(|failed| {
+        (
+            failed.detail.clone().unwrap_or_default(),
+            (!is_endless).then(render_page),
+        )
+    }))
+}
+
+/// Returns the path of the scenario. Its name keeps the results of its runs apart from others.
+fn save(world: &SmallWorld, folder: &Path, text: &str, page: Option<&str>) -> Result<PathBuf> {
+    let name = format!("{}-order.toml", world.scenario.protocol);
 
     let mut batch = FileBatch::new(folder)?;
-    batch.write(SCENARIO, |file| file.write_all(text.as_bytes()))?;
-    batch.write(results_folder::TIMELINE, |file| {
-        file.write_all(page.as_bytes())
-    })?;
-    batch.save_files()?;
+    batch.write(&name, |file| file.write_all(text.as_bytes()))?;
+    if let Some(page) = page {
+        batch.write(results_folder::TIMELINE, |file| {
+            file.write_all(page.as_bytes())
+        })?;
+    }
 
-    Ok(Some(Counterexample {
-        detail: failed.detail.clone().unwrap_or_default(),
-        file: folder.join(SCENARIO),
-    }))
+    batch.save_files()?;
+    Ok(folder.join(name))
 }
 
 fn explain_mismatch(Mismatch { actor, input }: Mismatch) -> CommandError {

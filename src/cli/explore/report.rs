@@ -28,7 +28,8 @@ pub(super) enum Stop {
 pub(super) struct Counterexample {
     /// The message of the check in a run.
     pub(super) detail: String,
-    pub(super) file: PathBuf,
+    /// `None` if it could not be written.
+    pub(super) file: Option<PathBuf>,
 }
 
 pub(super) struct Report<'a> {
@@ -60,7 +61,7 @@ pub(super) fn describe_progress(progress: &Progress) -> String {
 impl Report<'_> {
     pub(super) fn decide_verdict(&self) -> Verdict {
         match self.exploration.ending {
-            _ if self.counterexample.is_some() => Verdict::Invalid,
+            _ if self.counterexample.is_some() && self.stop.is_none() => Verdict::Invalid,
             Ending::Complete if self.exploration.has_evidence => Verdict::Valid,
             _ => Verdict::Unknown,
         }
@@ -143,7 +144,7 @@ impl Report<'_> {
                 "check": self.find_check(),
                 "detail": found.detail,
                 "steps": self.list_steps(),
-                "file": found.file.to_string_lossy(),
+                "file": found.file.as_ref().map(|file| file.to_string_lossy()),
             })
         });
 
@@ -177,9 +178,12 @@ impl Report<'_> {
 
         if let Some(found) = &self.counterexample {
             let detail = escape_for_terminal(&found.detail);
-            return format!(
-                "Violation after {length}, and no shorter order has one.\n{check}: {detail}"
-            );
+            return match self.stop {
+                Some(_) => format!("Inconclusive: after {length}, {detail}."),
+                None => format!(
+                    "Violation after {length}, and no shorter order has one.\n{check}: {detail}"
+                ),
+            };
         }
 
         let cause = match (&self.stop, self.find_check()) {
@@ -201,6 +205,12 @@ impl Report<'_> {
             }
             (None, None) if self.exploration.has_evidence => {
                 return format!("No violation in all {states}.");
+            }
+            (None, None) if self.world.scenario.clients.clients == 0 => {
+                return String::from(
+                    "Inconclusive: no state has a violation, but without clients nothing shows that the protocol does its work.\n\
+                     Allow `--requests` and `clients.count` above 0, or count its successes in `Monitor::own_workload`.",
+                );
             }
             (None, None) => {
                 return String::from(
@@ -232,10 +242,9 @@ impl Report<'_> {
             .filter(|budget| is_fifo || **budget != Budget::Losses);
 
         let states = format!(
-            "{}, with {}; {} of single nodes and clients",
+            "{}, with {}",
             HumanCount(progress.states),
-            count(progress.transitions, "step", "steps"),
-            HumanCount(self.exploration.local_states),
+            count(progress.transitions, "transition", "transitions"),
         );
         let depth = match self.exploration.ending {
             Ending::Complete => format!(
@@ -301,7 +310,10 @@ impl Report<'_> {
             session.choose_output_stream().write_all(text.as_bytes())?;
         }
 
-        let file = self.counterexample.as_ref().map(|found| &found.file);
+        let file = self
+            .counterexample
+            .as_ref()
+            .and_then(|found| found.file.as_ref());
         let command = file.map(|file| {
             format!(
                 "{} run {}",

@@ -4,11 +4,12 @@ use std::path::Path;
 
 use super::ExploreArguments;
 use crate::base::keys::{SettingValue, Settings};
-use crate::base::{Latency, NodeId, SimDuration, SimTime, pluralize};
+use crate::base::{Latency, NodeId, SimDuration, pluralize};
 use crate::cli::{CommandError, Result, scenario_file, warnings};
-use crate::engine::{Deed, OrderedStep, find_time_of_step};
+use crate::engine::{Deed, OrderedStep};
 use crate::explore::{Budget, Limit};
 use crate::report::palette::escape_for_terminal;
+use crate::run::LIMITS;
 use crate::scenario::pins::PINNED_ORDER;
 use crate::scenario::{
     NEWEST_EDITION, NodeKind, ProtocolSpec, Reader, Scenario, Source, find_name_within_two_edits,
@@ -57,6 +58,16 @@ impl SmallWorld {
         let unused = remove_unused_keys(&mut draft, &original.protocol);
         add_bounds(&mut draft, args, &original);
 
+        // The roles of a protocol can need more nodes.
+        if !draft.section_mut(TOP).has_key("nodes") {
+            let mut small = draft.clone();
+            (small.section_mut(TOP)).insert_setting("nodes", SettingValue::Count(NODES));
+
+            if original.role_keys.is_empty() || read(&small.to_toml(), "", protocols).is_ok() {
+                draft = small;
+            }
+        }
+
         let scenario = read(&draft.to_toml(), &original.name, protocols)?;
         let world = SmallWorld {
             scenario,
@@ -79,8 +90,15 @@ impl SmallWorld {
             });
         let text = add_steps(self.draft.clone(), crash.as_slice()).to_toml();
 
-        for warning in &self.read(&text, protocols)?.warnings {
+        let all = self.read(&text, protocols)?.warnings;
+        for warning in &all {
             warnings::print_message(&escape_for_terminal(&warning.message));
+        }
+
+        if !all.is_empty() {
+            warnings::print_advice(
+                "an exploration has no admin commands, and only the faults of its bounds",
+            );
         }
         Ok(())
     }
@@ -90,8 +108,10 @@ impl SmallWorld {
     }
 
     pub(super) fn write_counterexample(&self, check: &str, steps: &[OrderedStep]) -> String {
-        let mut draft = self.draft.clone().expect_violation(Some(check));
-        draft.set_duration(find_time_of_step(steps.len()).since(SimTime::ZERO));
+        let mut draft = self.draft.clone();
+        if check != LIMITS {
+            draft = draft.expect_violation(Some(check));
+        }
 
         let length = pluralize(steps.len() as u64, "step", "steps");
         let description = format!("The check `{check}` fails after {length}.");
@@ -154,7 +174,7 @@ fn check_arguments(args: &ExploreArguments, original: &Scenario) -> Result<(), S
 
 fn read(text: &str, name: &str, protocols: &[ProtocolSpec]) -> Result<Scenario> {
     let source = Source {
-        path: super::SCENARIO,
+        path: "scenario.toml",
         name: name.to_owned(),
         text: text.as_bytes(),
     };
@@ -204,11 +224,6 @@ fn add_bounds(draft: &mut Draft, args: &ExploreArguments, original: &Scenario) {
     let set_count = |table: &mut Settings, key, count: u32| {
         table.insert_setting(key, SettingValue::Count(count.into()));
     };
-
-    let top = draft.section_mut(TOP);
-    if !top.has_key("nodes") && original.role_keys.is_empty() {
-        top.insert_setting("nodes", SettingValue::Count(NODES));
-    }
 
     let clients = match args.requests {
         Limit::Count(requests) => original.clients.clients.min(requests.into()),
