@@ -25,6 +25,7 @@ mod durable_state;
 mod elections;
 mod hash_names;
 mod health;
+mod instant;
 mod invariants;
 mod leaders;
 mod leases;
@@ -51,6 +52,7 @@ pub(crate) use health::{
     COMPLETION, COST, DRILL, ELECTIONS, HEALTH_CHECKS, INSTALLED_SNAPSHOTS, MEMBER_CHANGES,
     NEW_LEADERS, RETENTION, STABILITY, add_own_workload, list_usual_disruptions,
 };
+pub(crate) use instant::ObservedInstant;
 pub use invariants::{Invariants, Origin};
 pub(crate) use leaders::LeaderTracker;
 pub(crate) use leases::{EXCLUSIVE_LEASES, LeaseHolder, LeaseMonitor};

@@ -4,8 +4,8 @@ use super::elections::EventCounter;
 use super::log::{Invariant, ObservedEvent};
 use super::state_machines::{ReplicaEquality, StateMachineSafety, entry_or_default};
 use super::{
-    Evidence, LogEvent, Monitor, ObservationId, ObservationSummary, Observations, ProtocolEvents,
-    Role, StateEvent, Violations, list_usual_disruptions,
+    Evidence, LogEvent, Monitor, ObservationId, ObservationSummary, Observations, ObservedInstant,
+    ProtocolEvents, Role, StateEvent, Violations, list_usual_disruptions,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Ballot, HashTable, NodeId, SimTime, hash_fields};
@@ -131,7 +131,7 @@ pub struct SlotMonitors {
     earlier_as_log: Observations<LogEvent>,
 }
 
-hash_fields!(SlotMonitors { slots, promises, slot_promises, promises_by_slot, starts, safety, equality, violations } without { counter, ballots_led, earlier, earlier_as_log });
+hash_fields!(SlotMonitors { slots, promises, slot_promises, promises_by_slot, safety, equality, violations } without { starts, counter, ballots_led, earlier, earlier_as_log });
 
 #[derive(Clone, Hash, Default, Debug)]
 struct SlotState {
@@ -268,7 +268,7 @@ impl SlotMonitors {
 
     fn find_start_at(&mut self, at: SimTime, node: NodeId) -> Option<&mut AcceptorStart> {
         let start = self.starts.get_mut(node.index())?.as_mut();
-        start.filter(|start| start.at == at)
+        start.filter(|start| start.at.is_now(at))
     }
 
     /// An acceptance from the disk can be older than the promise that the node has reported first.
@@ -457,9 +457,9 @@ fn find_acceptance(
     })
 }
 
-#[derive(Clone, Copy, Hash, Debug)]
+#[derive(Clone, Copy, Debug)]
 struct AcceptorStart {
-    at: SimTime,
+    at: ObservedInstant,
     /// The slot of the last promise that the acceptor has recovered.
     promised_slot: Option<u64>,
 }
@@ -474,7 +474,7 @@ impl Monitor<SlotEvent> for SlotMonitors {
         match *event {
             SlotEvent::Recovered => {
                 let start = AcceptorStart {
-                    at,
+                    at: ObservedInstant::now(at),
                     promised_slot: None,
                 };
                 *entry_or_default(&mut self.starts, u64::from(node.0)) = Some(start);

@@ -55,6 +55,12 @@ fn counterexample_is_a_scenario_that_fails_only_with_its_bug() {
             "--requests 1 --crashes 1",
             "register-monotonicity",
         ),
+        // The monitor excuses such an acceptance only within the start of its node.
+        (
+            "paxos/accepts-below-promise",
+            "--instant-syncs --set network.fifo=true",
+            "acceptor-monotonicity",
+        ),
         (
             "paxos/quorums-do-not-meet",
             "--instant-syncs",

@@ -14,7 +14,7 @@ use crate::engine::{
     ArmedTimers, Deed, DelayedOutput, KeptWrites, LoneNode, NodeOutputs, NodeStarter, restart_draws,
 };
 use crate::history::Event;
-use crate::monitor::{Invariants, Monitor};
+use crate::monitor::{Invariants, Monitor, ObservedInstant};
 use crate::process::{Client, ClientHost, ClientTimer, Context, Process, RequestId};
 use crate::scenario::Scenario;
 
@@ -341,26 +341,41 @@ impl<O: 'static> ExploredMonitor<O> for Invariants<O> {
 pub(in crate::run) fn create_monitor<O: 'static, M: ExploredMonitor<O>>(
     monitor: M,
 ) -> Box<dyn Part> {
-    Box::new(MonitorPart(monitor, PhantomData))
+    Box::new(MonitorPart {
+        monitor,
+        steps: 0,
+        observation: PhantomData,
+    })
 }
 
-struct MonitorPart<M, O>(M, PhantomData<O>);
+struct MonitorPart<M, O> {
+    monitor: M,
+    /// No part of the fingerprint.
+    steps: u64,
+    observation: PhantomData<O>,
+}
 
 impl<O: 'static, M: ExploredMonitor<O>> Part for MonitorPart<M, O> {
     fn copy(&self) -> Box<dyn Part> {
-        create_monitor(self.0.copy())
+        Box::new(MonitorPart {
+            monitor: self.monitor.copy(),
+            ..*self
+        })
     }
 
     fn fingerprint(&self) -> Fingerprint {
-        self.0.fingerprint()
+        self.monitor.fingerprint()
     }
 
     fn apply(&mut self, input: &Input) -> Reaction {
-        let (monitor, Input::Reports(node, reports)) = (&mut self.0, input) else {
+        let (monitor, Input::Reports(node, reports)) = (&mut self.monitor, input) else {
             return Reaction::default();
         };
         let count_successes = |monitor: &M| monitor.own_workload().map(|(_, count)| count);
         let before = count_successes(monitor);
+
+        self.steps += 1;
+        ObservedInstant::begin_step(self.steps);
 
         for report in reports {
             match report {
