@@ -19,7 +19,9 @@ pub(crate) struct Fifo<T> {
 impl<T: Hash> Hash for Fifo<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.len.hash(state);
-        self.iter().for_each(|value| value.hash(state));
+        for value in self.iter() {
+            value.hash(state);
+        }
     }
 }
 

@@ -254,7 +254,9 @@ impl<P: Process, C: Client<P>> World<P, C> {
         self.core.env.pin_timing(pins, faults_end);
 
         if pins.order.is_some() {
-            self.clients.iter_mut().for_each(C::await_orders);
+            for client in &mut self.clients {
+                client.await_orders();
+            }
             self.core.begin_pinned_order();
         }
     }

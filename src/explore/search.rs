@@ -180,7 +180,9 @@ impl Search {
         });
 
         for worker in workers {
-            worker.candidates.iter_mut().for_each(Vec::clear);
+            for candidates in &mut worker.candidates {
+                candidates.clear();
+            }
         }
     }
 
@@ -188,7 +190,9 @@ impl Search {
     fn fill_gaps(&mut self, model: &mut Model) -> Vec<StateId> {
         let mut waiting = Vec::new();
         for worker in &mut self.workers {
-            worker.gaps.drain(..).for_each(|gap| model.fill(gap));
+            for gap in worker.gaps.drain(..) {
+                model.fill(gap);
+            }
             waiting.append(&mut worker.waiting);
         }
 
@@ -198,9 +202,9 @@ impl Search {
 
             let shares = self.shards.chunks_mut(SHARDS.div_ceil(self.workers.len()));
             share_work(shares, &|shards: &mut [Shard]| {
-                shards
-                    .iter_mut()
-                    .for_each(|shard| shard.repack(&old, &self.layout));
+                for shard in shards {
+                    shard.repack(&old, &self.layout);
+                }
             });
         }
         waiting
@@ -258,7 +262,9 @@ fn share_work<T: Send>(mut shares: impl Iterator<Item = T>, work: &(dyn Fn(T) + 
         for share in shares {
             scope.spawn(move || work(share));
         }
-        own.map(work);
+        if let Some(share) = own {
+            work(share);
+        }
     });
 }
 
@@ -305,7 +311,9 @@ impl Worker {
                         Successor::State { hash, words } => {
                             let candidates = &mut self.candidates[select_shard(hash)];
                             candidates.push(hash);
-                            words.iter().for_each(|word| candidates.push(*word));
+                            for word in words {
+                                candidates.push(*word);
+                            }
                         }
                         Successor::Failure(target) => {
                             _ = self.failure.get_or_insert((target, id, index));

@@ -38,7 +38,8 @@ pub(super) fn check_history_alone(
     events: Vec<Event>,
 ) -> Vec<CheckResult> {
     let count = |kind| events.iter().filter(|event| event.kind == kind).count() as u64;
-    let (ok, fail) = (count(Kind::Ok), count(Kind::Fail));
+    let ok = count(Kind::Ok);
+    let fail = count(Kind::Fail);
     let info = count(Kind::Invoke).saturating_sub(ok + fail);
 
     let mut outcome = Outcome {

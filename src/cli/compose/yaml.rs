@@ -152,7 +152,8 @@ impl Loader<'_> {
                 ("<<", value) => merged.push(Node { value, ..node }),
                 (_, value) => {
                     if let Some(first) = own.insert(name.clone(), Node { value, ..node }) {
-                        let (name, line) = (quote_input(&name), first.place.line);
+                        let name = quote_input(&name);
+                        let line = first.place.line;
                         return Err(key
                             .place
                             .complain(format!("the line {line} has the key {name} too")));

@@ -115,8 +115,13 @@ pub(super) fn explore_scenario(
             let text = world.write_counterexample(check, steps);
 
             if let Some((detail, page)) = confirm(&world, check, &text, session)? {
-                let file = save(&world, &folder.join(FOLDER), &text, page.as_deref());
-                let file = file.map_err(|error| saved = Err(error)).ok();
+                let file = match save(&world, &folder.join(FOLDER), &text, page.as_deref()) {
+                    Ok(file) => Some(file),
+                    Err(error) => {
+                        saved = Err(error);
+                        None
+                    }
+                };
                 counterexample = Some(Counterexample { detail, file });
             }
         }

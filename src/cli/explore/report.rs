@@ -51,7 +51,8 @@ fn count(number: u64, one: &str, several: &str) -> String {
 }
 
 pub(super) fn describe_progress(progress: &Progress) -> String {
-    let (states, depth) = (count(progress.states, "state", "states"), progress.depth);
+    let states = count(progress.states, "state", "states");
+    let depth = progress.depth;
     format!(
         "{states}; no violation within {}",
         pluralize(depth, "step", "steps")

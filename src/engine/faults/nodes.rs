@@ -135,7 +135,8 @@ impl<P: Process, C> World<P, C> {
         state.clear_volatile_state();
         self.processes[node.index()] = None;
 
-        let (env, writes) = (&mut self.core.env, state.writes.get_or_init());
+        let env = &mut self.core.env;
+        let writes = state.writes.get_or_init();
         let loss = match env.find_order() {
             Some(order) => writes.crash_disk(order.find_kept_writes(node, env.now)),
             None => {

@@ -334,7 +334,8 @@ fn apply_entry(
         user: header.uid().unwrap_or_default() as u32,
         group: header.gid().unwrap_or_default() as u32,
     };
-    let (size, modified) = (entry.size(), header.mtime().unwrap_or_default());
+    let size = entry.size();
+    let modified = header.mtime().unwrap_or_default();
     let target = entry.link_name_bytes().unwrap_or_default().into_owned();
 
     let content = match header.entry_type() {

@@ -84,7 +84,8 @@ impl Listing {
                 group: convert(file.gid(), top.gid()),
             };
 
-            let (real, name) = (self.locate(path), path.as_os_str().as_bytes());
+            let real = self.locate(path);
+            let name = path.as_os_str().as_bytes();
             let explain = |error| describe_error(&real, &error);
             hash.update(format!("{:?}", (name, attributes)));
 

@@ -39,7 +39,8 @@ pub(super) fn check_container(own: &ServerConfig) -> Result<(), KeyProblem> {
         let is_fixed = matches!(source, MountSource::Bind(file) if file.name.ends_with(READ_ONLY));
 
         if let Some(memory) = own.mounts.find_memory_around(target).filter(|_| !is_fixed) {
-            let (target, memory) = (quote_input(target), quote_input(memory));
+            let target = quote_input(target);
+            let memory = quote_input(memory);
             let message = format!(
                 "{target} lies within {memory}, which each start empties: expected a path with `:ro`"
             );
