@@ -28,6 +28,17 @@ pub(super) fn describe_case(case: &Case) -> String {
     format!("{faults}{healing}{pins} The check `{check}` fails{separator}{detail}.")
 }
 
+/// The faults of a shrunk scenario have only ids, so a line above them names the hosts of services.
+pub(super) fn comment_on_hosts(case: &Case) -> String {
+    if case.scenario.services().is_empty() {
+        return String::new();
+    }
+
+    let names = case.scenario.name_hosts();
+    let labels = Vec::from_iter((0..case.scenario.nodes).map(|id| names.label(NodeId(id))));
+    format!("# Hosts: {}\n", labels.join(", "))
+}
+
 fn describe_all_faults(case: &Case) -> String {
     let mut faults: Vec<String> = case.draft.list_faults().map(describe_fault).collect();
     if faults.len() > MAX_FAULTS {

@@ -211,9 +211,8 @@ pub(crate) fn shrink(
     let ablation = Ablation::measure(&mut search, &original, &best);
 
     let description = describe::describe_case(&best);
-    let text = described
-        .add_seed_and_description(&best.seed, &description)
-        .to_toml();
+    let described = described.add_seed_and_description(&best.seed, &description);
+    let text = describe::comment_on_hosts(&best) + &described.to_toml();
 
     Some(ShrunkScenario {
         text,

@@ -392,6 +392,16 @@ fn mistakes_point_to_their_line() {
 }
 
 #[test]
+fn shrunk_scenario_names_its_hosts() {
+    let exits = "services.db.processes = [\"sh -c 'sleep 1; exit 1'\"]";
+    let folder = create_system(&[ASKS_STORE, exits, STORE_SERVICE], "");
+    folder.atropos("shrink test.toml --effort 1").with(0);
+
+    let text = folder.read("results/test/shrunk-0x0/scenario.toml");
+    assert!(text.starts_with("# Hosts: n0 (db), n1 (store)\n"), "{text}");
+}
+
+#[test]
 fn conflicts_with_other_keys_are_explained() {
     let spared = format!("services.db = {{ {IDLE}, spared = true }}");
     let crash = |target| describe_fault("crash", &format!("target = '{target}'; at = '1s'"));
