@@ -14,7 +14,7 @@ fn each_protocol_is_valid_within_small_bounds() {
     let folder = Folder::new("explore");
 
     for (arguments, assumptions) in [
-        ("paxos --requests 1", json!([])),
+        ("paxos", json!([])),
         (
             "abd --requests 1 --crashes 1 --instant-syncs",
             json!(["instant-syncs"]),
@@ -28,7 +28,7 @@ fn each_protocol_is_valid_within_small_bounds() {
             json!(["stopped-clocks", "fixed-draws", "instant-syncs"]),
         ),
         (
-            "two-phase-commit --set two-phase-commit.max_steps=1 --set clients.count=1",
+            "two-phase-commit --requests 2 --set two-phase-commit.max_steps=1 --set clients.count=1",
             json!(["stopped-clocks"]),
         ),
     ] {
@@ -58,12 +58,12 @@ fn counterexample_is_a_scenario_that_fails_only_with_its_bug() {
         // The monitor excuses such an acceptance only within the start of its node.
         (
             "paxos/accepts-below-promise",
-            "--instant-syncs --set network.fifo=true",
+            "--requests 2 --instant-syncs --set network.fifo=true",
             "acceptor-monotonicity",
         ),
         (
             "paxos/quorums-do-not-meet",
-            "--instant-syncs",
+            "--requests 2 --instant-syncs",
             "one-value-per-slot",
         ),
         (
@@ -107,6 +107,25 @@ fn counterexample_survives_a_folder_that_cannot_be_written_and_is_not_shrunk() {
         .atropos("shrink results/raft/explored/raft-order.toml")
         .with(2);
     assert!(ended.err.contains("cannot be shrunk"), "{ended:?}");
+}
+
+#[test]
+fn earlier_counterexample_is_kept_and_named() {
+    let folder = Folder::new("explore");
+    let arguments = "explore abd --crashes 1 --set network.fifo=true";
+    let note = "results/abd/explored/abd-order.toml is from an earlier exploration";
+
+    let failed = folder.atropos(&format!(
+        "{arguments} --set bugs=abd/acknowledges-before-sync"
+    ));
+    assert!(!failed.with(1).err.contains(note));
+
+    assert!(folder.atropos(arguments).with(0).err.contains(note));
+    assert!(
+        folder
+            .read("results/abd/explored/abd-order.toml")
+            .contains("crashes")
+    );
 }
 
 #[test]
@@ -175,6 +194,25 @@ fn keys_without_an_effect_are_named() {
         found["unused"],
         json!(["network.loss", "clients.think", "[[faults]]"])
     );
+}
+
+#[test]
+fn unused_fault_does_not_forbid_a_smaller_cluster() {
+    let folder = Folder::new("explore");
+    folder.write(
+        "test.toml",
+        "protocol = 'paxos'\nnodes = 5\nfaults = [{ kind = 'crash', target = 4, at = '1s' }]",
+    );
+
+    let found = explore(&folder, "test.toml --set nodes=2 --set network.loss=0.1", 0);
+    assert_eq!(found["nodes"], 2);
+    assert_eq!(found["unused"], json!(["[[faults]]", "network.loss"]));
+
+    let errors = folder
+        .atropos("explore test.toml --set nodez=2")
+        .with(2)
+        .err;
+    assert!(errors.contains("`nodes`"), "{errors}");
 }
 
 #[test]

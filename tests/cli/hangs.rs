@@ -89,8 +89,15 @@ impl Payload for Ping {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct Tick;
 
-#[derive(Clone, Hash)]
+#[derive(Clone)]
 struct Looping(String);
+
+impl std::hash::Hash for Looping {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        assert!(self.0 != "hashes", "this node has no hash");
+        self.0.hash(state);
+    }
+}
 
 impl Looping {
     fn loop_if(&self, mistake: &str, mut step: impl FnMut()) {
@@ -213,6 +220,33 @@ fn exploration_names_the_endless_handler() {
             "{out}"
         );
     }
+}
+
+#[test]
+fn endless_handler_gets_no_timeline_of_an_earlier_counterexample() {
+    let folder = create_folder();
+    folder.write("results/loop/explored/timeline.html", "");
+
+    let arguments = "explore loop.toml --timeouts 1";
+    call(&folder, &format!("message{ALWAYS}"), arguments).with(3);
+    assert_eq!(
+        folder.files("results/loop/explored"),
+        ["results/loop/explored/looping-order.toml"]
+    );
+}
+
+#[test]
+fn exploration_names_a_panic_outside_the_handlers() {
+    let folder = create_folder();
+    let ended = call(&folder, &format!("hashes{ALWAYS}"), "explore loop.toml").with(2);
+
+    assert!(
+        ended
+            .err
+            .contains("this node has no hash (at tests/cli/hangs.rs:"),
+        "{ended:?}"
+    );
+    assert!(!ended.err.contains("panicked"), "{ended:?}");
 }
 
 #[test]

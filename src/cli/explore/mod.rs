@@ -13,13 +13,14 @@ use scenario::SmallWorld;
 
 use super::progress_bar::StatusLine;
 use super::run_options::parse_simulated_time;
-use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
+use super::{CommandContext, CommandError, ExitCode, Result, results_folder, warnings};
 use crate::base::SimTime;
 use crate::check::Verdict;
 use crate::engine::HandlerCalls;
 use crate::explore::{Bounds, Ending, Exploration, Limit, Mismatch, Progress, explore};
+use crate::monitor::CaughtPanic;
 use crate::report::FileBatch;
-use crate::run::{CheckResult, LIMITS};
+use crate::run::{CheckResult, LIMITS, catch_panic};
 use crate::scenario::Scenario;
 use crate::sweep::{MemoryGuard, Stopwatch, count_available_threads, run_guarded, watch_search};
 use crate::timeline::{PageNotes, Timeline};
@@ -32,7 +33,7 @@ const FOLDER: &str = "explored";
 Each bound is a number up to 30, or `any`.
 
 Examples:
-  atropos explore paxos --requests 1 --crashes 1
+  atropos explore paxos --timeouts 1 --crashes 1
   atropos explore raft --set 'bugs=[\"raft/vote-not-persisted\"]' --requests 0 --timeouts 2 --crashes 1")]
 pub(super) struct ExploreArguments {
     /// Scenario file, the name of a shipped scenario, or that of a protocol
@@ -42,7 +43,7 @@ pub(super) struct ExploreArguments {
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// Operations that all clients start together
-    #[arg(long, value_name = "N", default_value = "2")]
+    #[arg(long, value_name = "N", default_value = "1")]
     requests: Limit,
     /// Timers that fire on all nodes together
     #[arg(long, value_name = "N", default_value = "0")]
@@ -130,7 +131,14 @@ pub(super) fn explore_scenario(
 
     let is_cut_short = matches!(stop, Some(Stop::Interrupt | Stop::EndlessHandler(_)));
     if counterexample.is_none() && !is_cut_short {
-        exploration.audit_fingerprints().map_err(explain_mismatch)?;
+        let audit = catch_panic(|| exploration.audit_fingerprints());
+        audit
+            .map_err(|panic| explain_panic(&panic))?
+            .map_err(explain_mismatch)?;
+    }
+
+    if counterexample.is_none() && !session.quiet {
+        mention_earlier_counterexample(&args.out, &world.scenario);
     }
 
     let report = Report {
@@ -190,13 +198,8 @@ fn search(
         .threads
         .map_or_else(count_available_threads, usize::from);
     let explore = |may_continue: &mut dyn FnMut(&Progress) -> bool| {
-        explore(
-            session.runner,
-            scenario,
-            args.bounds(),
-            threads,
-            may_continue,
-        )
+        let bounds = args.bounds();
+        catch_panic(|| explore(session.runner, scenario, bounds, threads, may_continue))
     };
 
     let watched = watch_search(scenario, &session.interrupt, &mut |report_progress| {
@@ -209,18 +212,19 @@ fn search(
     // As for a run, a second search stops just before the endless call, and describes it.
     let exploration = watched.unwrap_or_else(|number| {
         let repeat = || explore(&mut |_| !session.interrupt.is_interrupted());
-        let (repeated, call) = HandlerCalls::refuse_from(number, repeat);
+        let (mut repeated, call) = HandlerCalls::refuse_from(number, repeat);
         stop = Some(call.map_or(Stop::Interrupt, Stop::EndlessHandler));
 
-        let mut repeated = repeated?;
-        if !matches!(repeated.ending, Ending::Violation { check: LIMITS, .. }) {
-            repeated.ending = Ending::Stopped;
+        if let Ok(Some(repeated)) = &mut repeated {
+            if !matches!(repeated.ending, Ending::Violation { check: LIMITS, .. }) {
+                repeated.ending = Ending::Stopped;
+            }
+            repeated.progress = *latest.lock().unwrap_or_else(PoisonError::into_inner);
         }
-        repeated.progress = *latest.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(repeated)
+        repeated
     });
 
-    let Some(exploration) = exploration else {
+    let Some(exploration) = exploration.map_err(|panic| explain_panic(&panic))? else {
         return Err(CommandError::Input(format!(
             "the protocol `{}` cannot be explored\n\
              help: of the built-in protocols, `paxos`, `abd`, `two-phase-commit`, `raft` and `epaxos` can\n\
@@ -272,9 +276,25 @@ fn confirm(
     }))
 }
 
-/// Returns the path of the scenario. Its name keeps the results of its runs apart from others.
+/// This name keeps the results of its runs apart from others.
+fn name_counterexample(scenario: &Scenario) -> String {
+    format!("{}-order.toml", scenario.protocol)
+}
+
+/// It may have other bounds or settings, so a search without a violation does not refute it.
+fn mention_earlier_counterexample(out: &Path, scenario: &Scenario) {
+    let folder = out.join(&scenario.name).join(FOLDER);
+    let file = folder.join(name_counterexample(scenario));
+
+    if file.is_file() {
+        let file = file.display();
+        warnings::print_note(&format!("{file} is from an earlier exploration"));
+    }
+}
+
+/// Returns the path of the scenario.
 fn save(world: &SmallWorld, folder: &Path, text: &str, page: Option<&str>) -> Result<PathBuf> {
-    let name = format!("{}-order.toml", world.scenario.protocol);
+    let name = name_counterexample(&world.scenario);
 
     let mut batch = FileBatch::new(folder)?;
     batch.write(&name, |file| file.write_all(text.as_bytes()))?;
@@ -285,7 +305,20 @@ fn save(world: &SmallWorld, folder: &Path, text: &str, page: Option<&str>) -> Re
     }
 
     batch.save_files()?;
+
+    // The timeline of an earlier counterexample would pass for this one.
+    if page.is_none() {
+        _ = std::fs::remove_file(folder.join(results_folder::TIMELINE));
+    }
     Ok(folder.join(name))
+}
+
+/// A panic in a handler is a violation, and does not get here.
+fn explain_panic(panic: &CaughtPanic) -> CommandError {
+    CommandError::Input(format!(
+        "a panic outside the handlers has ended the exploration: {panic}\n\
+         help: it calls `Clone` and `Hash` on each state of a node, a client and the monitor, and `Debug` on each timer"
+    ))
 }
 
 fn explain_mismatch(Mismatch { actor, input }: Mismatch) -> CommandError {

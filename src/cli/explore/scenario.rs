@@ -51,24 +51,26 @@ pub(super) struct SmallWorld {
 
 impl SmallWorld {
     pub(super) fn load(args: &ExploreArguments, protocols: &[ProtocolSpec]) -> Result<Self> {
-        let original = load_original(args, protocols)?;
+        let (original, mut unused) = load_with_overrides(args, protocols)?;
         check_arguments(args, &original).map_err(CommandError::Input)?;
 
         let mut draft = Draft::new(&original);
-        let unused = remove_unused_keys(&mut draft, &original.protocol);
+        unused.extend(remove_unused_keys(&mut draft, &original.protocol));
         add_bounds(&mut draft, args, &original);
 
         // The roles of a protocol can need more nodes.
         if !draft.section_mut(TOP).has_key("nodes") {
             let mut small = draft.clone();
-            (small.section_mut(TOP)).insert_setting("nodes", SettingValue::Count(NODES));
+            small
+                .section_mut(TOP)
+                .insert_setting("nodes", SettingValue::Count(NODES));
 
-            if original.role_keys.is_empty() || read(&small.to_toml(), "", protocols).is_ok() {
+            if original.role_keys.is_empty() || read(&small.to_toml(), "", &[], protocols).is_ok() {
                 draft = small;
             }
         }
 
-        let scenario = read(&draft.to_toml(), &original.name, protocols)?;
+        let scenario = read(&draft.to_toml(), &original.name, &[], protocols)?;
         let world = SmallWorld {
             scenario,
             unused,
@@ -104,7 +106,7 @@ impl SmallWorld {
     }
 
     pub(super) fn read(&self, text: &str, protocols: &[ProtocolSpec]) -> Result<Scenario> {
-        read(text, &self.scenario.name, protocols)
+        read(text, &self.scenario.name, &[], protocols)
     }
 
     pub(super) fn write_counterexample(&self, check: &str, steps: &[OrderedStep]) -> String {
@@ -115,7 +117,9 @@ impl SmallWorld {
 
         let length = pluralize(steps.len() as u64, "step", "steps");
         let description = format!("The check `{check}` fails after {length}.");
-        (draft.section_mut(TOP)).insert_setting("description", SettingValue::Text(description));
+        draft
+            .section_mut(TOP)
+            .insert_setting("description", SettingValue::Text(description));
 
         add_steps(draft, steps).to_toml()
     }
@@ -129,8 +133,31 @@ fn add_steps(mut draft: Draft, steps: &[OrderedStep]) -> Draft {
     draft
 }
 
-fn load_original(args: &ExploreArguments, protocols: &[ProtocolSpec]) -> Result<Scenario> {
-    let name = &args.scenario;
+/// A fault of `n4` has no effect, so it must not forbid `--set nodes=3`. After such a conflict, the
+/// unused keys go first, and this function returns their names.
+fn load_with_overrides(
+    args: &ExploreArguments,
+    protocols: &[ProtocolSpec],
+) -> Result<(Scenario, Vec<String>)> {
+    let path = Path::new(&args.scenario);
+    let is_pipe = path.exists() && !path.is_file();
+
+    let error = match load_original(&args.scenario, &args.set, protocols) {
+        Ok(scenario) => return Ok((scenario, Vec::new())),
+        Err(error) if is_pipe || args.set.is_empty() => return Err(error),
+        Err(error) => error,
+    };
+    let Ok(whole) = load_original(&args.scenario, &[], protocols) else {
+        return Err(error);
+    };
+
+    let mut draft = Draft::new(&whole);
+    let unused = remove_unused_keys(&mut draft, &whole.protocol);
+    let used = read(&draft.to_toml(), &whole.name, &args.set, protocols).or(Err(error))?;
+    Ok((used, unused))
+}
+
+fn load_original(name: &str, set: &[String], protocols: &[ProtocolSpec]) -> Result<Scenario> {
     let names = Vec::from_iter(protocols.iter().map(|protocol| protocol.name));
 
     match find_name_within_two_edits(name, &names).filter(|_| !Path::new(name).is_file()) {
@@ -142,12 +169,12 @@ fn load_original(args: &ExploreArguments, protocols: &[ProtocolSpec]) -> Result<
                 "`{name}` is no scenario and no protocol; did you mean `{protocol}`?"
             )));
         }
-        _ => return Ok(scenario_file::read_scenario_and_files(protocols, name, &args.set)?.0),
+        _ => return Ok(scenario_file::read_scenario_and_files(protocols, name, set)?.0),
     }
 
     let text = format!("edition = {NEWEST_EDITION}\nprotocol = \"{name}\"\n");
     let path = format!("{name}.toml");
-    scenario_file::read_scenario_from_text(protocols, Path::new(&path), &text, &args.set)
+    scenario_file::read_scenario_from_text(protocols, Path::new(&path), &text, set)
 }
 
 fn check_arguments(args: &ExploreArguments, original: &Scenario) -> Result<(), String> {
@@ -172,13 +199,14 @@ fn check_arguments(args: &ExploreArguments, original: &Scenario) -> Result<(), S
     Ok(())
 }
 
-fn read(text: &str, name: &str, protocols: &[ProtocolSpec]) -> Result<Scenario> {
+fn read(text: &str, name: &str, set: &[String], protocols: &[ProtocolSpec]) -> Result<Scenario> {
     let source = Source {
         path: "scenario.toml",
         name: name.to_owned(),
         text: text.as_bytes(),
     };
     Reader::new(protocols)
+        .set(set)
         .read(source)
         .map_err(CommandError::Scenario)
 }
