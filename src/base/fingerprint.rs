@@ -99,7 +99,9 @@ mod tests {
     fn table_has_no_order() {
         let fill = |keys: &mut dyn Iterator<Item = u32>, value| {
             let mut table = HashTable::with_capacity(keys.size_hint().0);
-            keys.for_each(|key| _ = table.insert(key, value));
+            for key in keys {
+                table.insert(key, value);
+            }
             Fingerprint::of(table)
         };
 

@@ -275,7 +275,8 @@ impl Model {
 
         for place in 0..site.inbox.len() {
             let is_next = place.checked_sub(1).is_none_or(|before| {
-                let [earlier, own] = [site.inbox[before], site.inbox[place]];
+                let earlier = site.inbox[before];
+                let own = site.inbox[place];
                 match self.is_fifo {
                     true => self.find_packet(earlier).from != self.find_packet(own).from,
                     false => earlier != own,

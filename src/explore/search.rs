@@ -98,6 +98,7 @@ impl Search {
             for shard in &mut self.shards {
                 shard.levels.push(shard.len as u32);
             }
+
             let mut level = self.list_level(depth).peekable();
             if level.peek().is_none() {
                 progress.depth -= 1;
@@ -384,9 +385,11 @@ fn expand(
                 continue;
             }
 
-            next.iter_mut()
-                .zip(state)
-                .for_each(|(copy, word)| *copy = *word);
+            // A state has few words, for which the call of `copy_from_slice` costs more than this loop.
+            for (copy, word) in next.iter_mut().zip(state) {
+                *copy = *word;
+            }
+
             let mut hash = own_hash.wrapping_add(layout.replace(next, part, [site, own.target]));
             if own.cost.number > 0 {
                 hash = hash.wrapping_add(layout.replace(

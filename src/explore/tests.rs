@@ -316,7 +316,8 @@ impl Model {
 
         for effect in own.effects {
             let effect = self.tables.effects[effect as usize];
-            let (part, before) = (effect.part as usize, state[effect.part as usize]);
+            let part = effect.part as usize;
+            let before = state[part];
 
             self.fill(moves::Gap::Result { effect, before });
             state[part] = self.tables.rows[part][before as usize]

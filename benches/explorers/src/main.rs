@@ -85,10 +85,8 @@ fn print_table() -> Result<(), Box<dyn Error>> {
                 .into());
             }
 
-            let [speeds, sizes] = [
-                [&ours, &theirs].map(|one| (states as f64 / one.seconds) as u64),
-                [&ours, &theirs].map(|one| one.bytes / states),
-            ];
+            let speeds = [&ours, &theirs].map(|one| (states as f64 / one.seconds) as u64);
+            let sizes = [&ours, &theirs].map(|one| one.bytes / states);
             writeln!(
                 out,
                 "| {model} {size} | {states} | {threads} | {} | {} | {} | {} |",

@@ -244,10 +244,9 @@ impl Loader<'_> {
                     .place
                     .complain("expected a file that does not include this one"));
             }
-            let (named, folder) = (
-                locate_all(link.find("env_file"))?,
-                locate_all(link.find("project_directory"))?,
-            );
+
+            let named = locate_all(link.find("env_file"))?;
+            let folder = locate_all(link.find("project_directory"))?;
 
             let mut loader = Loader {
                 variables: self.variables.clone(),

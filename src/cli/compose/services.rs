@@ -266,9 +266,15 @@ impl<'a> Converter<'a> {
 
             match (&value.value, variables.0.get(name)) {
                 (Value::Null, _) if value.replaces => {}
-                (Value::Null, Some(own)) => drop(all.insert(name.clone(), own.clone())),
-                (Value::Null, None) => drop(all.remove(name)),
-                _ => drop(all.insert(name.clone(), value.read_text()?.to_owned())),
+                (Value::Null, Some(own)) => {
+                    all.insert(name.clone(), own.clone());
+                }
+                (Value::Null, None) => {
+                    all.remove(name);
+                }
+                _ => {
+                    all.insert(name.clone(), value.read_text()?.to_owned());
+                }
             }
         }
         Ok(all)
@@ -310,7 +316,9 @@ impl<'a> Converter<'a> {
                 )));
             }
 
-            all.extend((count_hosts(other)? > 0).then_some((name, condition)));
+            if count_hosts(other)? > 0 {
+                all.push((name, condition));
+            }
         }
         Ok(all)
     }
@@ -418,7 +426,9 @@ impl<'a> Converter<'a> {
                         .place
                         .complain(format!("the host lacks the name {why}")),
                 ),
-                None => drop(service.aliases.insert(alias)),
+                None => {
+                    service.aliases.insert(alias);
+                }
             }
         }
 
@@ -434,12 +444,9 @@ impl<'a> Converter<'a> {
     fn convert_networks(&mut self, node: &Node, service: &mut Service) -> Result<(), Problem> {
         for (_, network) in node.list_entries("networks")? {
             let addresses = ["ipv4_address", "ipv6_address"].map(|key| network.find(key));
-            (self.refusals).extend(
-                addresses
-                    .into_iter()
-                    .flatten()
-                    .map(|one| one.place.complain(FIXED_ADDRESS)),
-            );
+            for address in addresses.into_iter().flatten() {
+                self.refusals.push(address.place.complain(FIXED_ADDRESS));
+            }
 
             if network.find("aliases").is_none() {
                 service.ignore("networks", ONE_NETWORK);

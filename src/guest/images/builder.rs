@@ -115,12 +115,10 @@ impl TreeBuilder {
         let folder = self.make_folders(folder)?;
         let path = [&folder, &b"/"[..], hidden].concat();
 
-        let mut paths = self.list_within(if name == OPAQUE_WHITEOUT {
-            &folder
-        } else {
-            &path
-        });
-        paths.extend((name != OPAQUE_WHITEOUT).then_some(path));
+        let paths = match name {
+            OPAQUE_WHITEOUT => self.list_within(&folder),
+            _ => [self.list_within(&path), vec![path]].concat(),
+        };
 
         for path in paths {
             if (self.nodes.get(&path)).is_some_and(|node| node.layer < self.layer) {
@@ -257,8 +255,9 @@ impl TreeBuilder {
                 return Err(describe_entry(&folder, "is no folder, but has files"));
             }
 
-            let layer = self.layer;
-            (self.nodes.entry(folder.clone())).and_modify(|node| node.layer = layer);
+            if let Some(node) = self.nodes.get_mut(&folder) {
+                node.layer = self.layer;
+            }
         }
         Ok(folder)
     }
