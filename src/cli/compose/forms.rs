@@ -179,7 +179,9 @@ pub(super) fn simplify_target(path: &str) -> String {
     for name in path.split('/') {
         match name {
             "" | "." => {}
-            ".." => drop(names.pop()),
+            ".." => {
+                names.pop();
+            }
             _ => names.push(name),
         }
     }

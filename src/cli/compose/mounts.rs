@@ -144,7 +144,9 @@ impl Converter<'_> {
                 let file = self.refer_to_file(file, source);
                 service.mounts.insert(target.to_owned(), file + READ_ONLY);
             }
-            (None, Some(text)) => drop(service.files.insert(target.to_owned(), text.to_owned())),
+            (None, Some(text)) => {
+                service.files.insert(target.to_owned(), text.to_owned());
+            }
             (None, None) => {
                 let message =
                     "expected a `file`, a `content`, or an `environment` whose variable is set";
@@ -173,16 +175,13 @@ impl Converter<'_> {
     }
 
     fn is_usable_target(&mut self, target: &str, node: &Node) -> bool {
-        let problem = check_target_of_mount(target).err();
-        let describe = |why| {
-            (node.place).complain(format!(
-                "the host lacks the mount {}: {why}",
-                quote_input(target)
-            ))
+        let Err(why) = check_target_of_mount(target) else {
+            return true;
         };
 
-        self.warnings.extend(problem.as_ref().map(describe));
-        problem.is_none()
+        let message = format!("the host lacks the mount {}: {why}", quote_input(target));
+        self.warnings.push(node.place.complain(message));
+        false
     }
 
     fn reject_sharing(&self, source: &str, mount: &Node) -> Result<(), Problem> {

@@ -93,7 +93,10 @@ impl Variables {
                 ),
                 None => self.0.get(name).cloned(),
             };
-            defined.extend(value.map(|value| (name.to_owned(), value)));
+
+            if let Some(value) = value {
+                defined.insert(name.to_owned(), value);
+            }
         }
         Ok(())
     }
@@ -180,20 +183,22 @@ impl Expansion<'_> {
             result += before;
 
             let (name, behind_name) = split_name(after);
-            (result, rest) = if let Some(behind) = after.strip_prefix('$') {
-                (result + "$", behind)
+            if let Some(behind) = after.strip_prefix('$') {
+                result += "$";
+                rest = behind;
             } else if let Some(inner) = after.strip_prefix('{') {
                 let end = find_closing_brace(inner).filter(|_| depth < MAX_NESTING);
                 let end = end.ok_or_else(|| self.reject(after))?;
-                (
-                    result + &self.substitute(&inner[..end], depth)?,
-                    &inner[end + 1..],
-                )
+
+                result += &self.substitute(&inner[..end], depth)?;
+                rest = &inner[end + 1..];
             } else if name.is_empty() {
-                (result + "$", after)
+                result += "$";
+                rest = after;
             } else {
-                (result + &self.look_up(name), behind_name)
-            };
+                result += &self.look_up(name);
+                rest = behind_name;
+            }
         }
         Ok(result + rest)
     }
