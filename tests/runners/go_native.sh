@@ -56,4 +56,4 @@ for behaviour in computes flag map allocates yields talks; do
     done
 done
 
-expect 2 "let the loop yield" --set program.turn_timeout=1s --bin static counts
+expect 2 "yield or sleep" --set program.turn_timeout=1s --bin static counts
