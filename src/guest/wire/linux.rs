@@ -63,6 +63,7 @@ pub(crate) const S_IXGRP: u32 = 0o010;
 pub(crate) const ACCESSPERMS: u32 = 0o777;
 pub(crate) const ALLPERMS: u32 = 0o7_777;
 pub(crate) const DT_DIR: u8 = 4;
+pub(crate) const DT_REG: u8 = 8;
 pub(crate) const DT_LNK: u8 = 10;
 
 // Attributes of files and of file systems (`man 2 statx`, `utimensat`, `statfs`).

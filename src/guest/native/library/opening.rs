@@ -160,7 +160,10 @@ fn open_real_file(place: &Place, flags: usize, mode: u32) -> Result<(i32, bool)>
         O_RDONLY => flags & !(O_DIRECT | O_NOATIME),
         _ => flags & !(O_SYNC | O_DIRECT | O_NOATIME),
     };
-    let open_at = |place: &Place, flags| kernel::open_at(place.folder, &place.path, flags, mode);
+    let open_at = |place: &Place, flags| {
+        let (folder, path) = place.find_shortcut();
+        kernel::open_at(folder, path, flags, mode)
+    };
     let open = |flags| open_at(place, flags);
     let open_unchanged = |flags| Ok((open(flags)?, false));
 

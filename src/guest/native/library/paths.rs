@@ -115,7 +115,8 @@ impl Place {
         let place = followed.as_ref().unwrap_or(self);
 
         place.prepare();
-        kernel::get_status_at(place.folder, &place.path, flags)
+        let (folder, path) = place.find_shortcut();
+        kernel::get_status_at(folder, path, flags)
     }
 
     /// Call this function before the kernel follows the path.

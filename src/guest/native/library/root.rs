@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ffi::CStr;
 
 use crate::kernel::{self, Errno, Result};
 use crate::layouts::FileType;
@@ -79,6 +80,8 @@ fn find_own_file(path: &[u8]) -> Option<(Resolved, bool)> {
     for part in path.split(|byte| *byte == b'/') {
         match part {
             b"" => {}
+            // The real kernel must judge a final dot, which only a folder has.
+            b"." if split_name(path).1 != b"." => {}
             b"." | b".." => return None,
             _ => name.extend([b"/", part].concat()),
         }
@@ -265,6 +268,20 @@ impl Place {
                 _ => Ok(()),
             }
         })
+    }
+
+    /// Returns a folder and a path that spare the kernel the slow way through `/proc`, if there are any.
+    pub(crate) fn find_shortcut(&self) -> (i32, &CStr) {
+        let find_rest = |_| {
+            let anchor = Anchor::Own.locate(b"");
+            let path = self.path.to_bytes_with_nul();
+            CStr::from_bytes_with_nul(path.strip_prefix(anchor.to_bytes())?).ok()
+        };
+
+        match self.in_root.as_ref().and_then(find_rest) {
+            Some(rest) => (Anchor::Own.descriptor(), rest),
+            None => (self.folder, &self.path),
+        }
     }
 
     pub(crate) fn is_mount_point(&self) -> bool {

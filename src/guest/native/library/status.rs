@@ -18,8 +18,8 @@ use crate::pointer::{Buffer, Pointer};
 use crate::state::{Process, with};
 use crate::system_files::{SystemFile, parse_number};
 use crate::wire::linux::{
-    AT_STATX_SYNC_TYPE, AT_SYMLINK_NOFOLLOW, DT_LNK, EXT4_SUPER_MAGIC, NAME_MAX, PROC_SUPER_MAGIC,
-    S_IFCHR, S_IFLNK, SEEK_CUR, SEEK_SET, STATX_BASIC_STATS, TMPFS_MAGIC, W_OK,
+    AT_STATX_SYNC_TYPE, AT_SYMLINK_NOFOLLOW, DT_LNK, DT_REG, EXT4_SUPER_MAGIC, NAME_MAX,
+    PROC_SUPER_MAGIC, S_IFCHR, S_IFLNK, SEEK_CUR, SEEK_SET, STATX_BASIC_STATS, TMPFS_MAGIC, W_OK,
 };
 use crate::wire::root::LINK_PREFIX;
 use crate::wire::{
@@ -284,6 +284,11 @@ fn describe_entries_in_root(folder: i32, records: &mut [u8]) -> Result<()> {
     let is_own = device == MEMORY_DEVICE || (device == OWN_DEVICE && !root::is_shared(folder));
 
     listing::describe_entries(records, |entry, kind| {
+        // Databases list thousands of these, and they have no link and no stub on their way.
+        if is_own && kind == DT_REG {
+            return Some((find_inode(folder, entry)?, kind));
+        }
+
         let place = (is_own || kind == DT_LNK).then(|| Place::locate(folder, entry).ok())??;
         let status = describe(&place, AT_SYMLINK_NOFOLLOW).ok()?;
 

@@ -52,7 +52,17 @@ static void list(const char *path) {
     int count = report("list", path, "", scandir(path, &entries, NULL, alphasort));
 
     for (int index = 0; index < count; index++) {
-        if (strlen(entries[index]->d_name) == 1) printf("  %s %d\n", entries[index]->d_name, entries[index]->d_type);
+        const struct dirent *entry = entries[index];
+        if (strlen(entry->d_name) > 1) continue;
+        printf("  %s %d\n", entry->d_name, entry->d_type);
+
+        // As in overlayfs, the listing of an unchanged folder can have other inodes. Only new files have this mode.
+        char name[512];
+        struct stat file;
+        snprintf(name, sizeof name, "%s/%s", path, entry->d_name);
+        if (entry->d_type == DT_REG && lstat(name, &file) == 0 && file.st_mode == (S_IFREG | 0640)) {
+            printf("  has its inode: %d\n", file.st_ino == entry->d_ino);
+        }
     }
 }
 
