@@ -84,32 +84,64 @@ pub(super) fn load_scenario_and_files(
     Ok((scenario, files))
 }
 
-/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if no contestant runs it.
-pub(super) fn read_scenario_and_files(
+fn read_scenario_and_files(
     protocols: &[ProtocolSpec],
     argument: &str,
     set: &[String],
 ) -> Result<(Scenario, ReferencedFiles)> {
-    let files = RefCell::new(ReferencedFiles::new());
-    let open = |name: &str, from: &str| {
-        let file = open_referenced_file(name, from)?;
-        files.borrow_mut().insert(name.to_owned(), file.clone());
-        Ok(file)
-    };
-    let reader = create_reader(protocols).set(set).opener(&open);
+    SelectedScenario::read(argument)?.decode(protocols, set)
+}
 
-    let scenario = match split_contestant_name(argument) {
-        None => read_scenario(protocols, argument, |source| reader.read(source))?,
-        Some((file, name)) => {
-            let read =
-                |source: Source<'_>| reader.read_all(source, ContestantSelection::Named(name));
-            read_scenario(protocols, file, read)?
-                .swap_remove(0)
-                .scenario
+/// `file.toml#raft` selects the contestant `raft`, or the protocol `raft` if no contestant runs it.
+pub(super) struct SelectedScenario<'a> {
+    file: ScenarioText,
+    contestant: Option<&'a str>,
+}
+
+impl<'a> SelectedScenario<'a> {
+    pub(super) fn read(argument: &'a str) -> Result<Self> {
+        let parts = split_contestant_name(argument);
+
+        Ok(SelectedScenario {
+            file: ScenarioText::read(parts.map_or(argument, |(file, _)| file))?,
+            contestant: parts.map(|(_, name)| name),
+        })
+    }
+
+    /// Takes `text` for the content of the file `path`.
+    pub(super) fn from_text(path: PathBuf, text: String) -> Self {
+        let text = text.into_bytes();
+
+        SelectedScenario {
+            file: ScenarioText { path, text },
+            contestant: None,
         }
-    };
+    }
 
-    Ok((scenario, files.into_inner()))
+    pub(super) fn decode(
+        &self,
+        protocols: &[ProtocolSpec],
+        set: &[String],
+    ) -> Result<(Scenario, ReferencedFiles)> {
+        let files = RefCell::new(ReferencedFiles::new());
+        let open = |name: &str, from: &str| {
+            let file = open_referenced_file(name, from)?;
+            files.borrow_mut().insert(name.to_owned(), file.clone());
+            Ok(file)
+        };
+
+        let reader = create_reader(protocols).set(set).opener(&open);
+        let read = |source: Source<'_>| match self.contestant {
+            None => reader.read(source),
+            Some(name) => {
+                let mut all = reader.read_all(source, ContestantSelection::Named(name))?;
+                Ok(all.swap_remove(0).scenario)
+            }
+        };
+
+        let scenario = read_scenario_text(protocols, &self.file.path, &self.file.text, read)?;
+        Ok((scenario, files.into_inner()))
+    }
 }
 
 /// Splits `file.toml#raft` at the `#`, unless a file has this whole name.
@@ -216,25 +248,11 @@ pub(super) fn load_scenario_from_text(
     text: &str,
     set: &[String],
 ) -> Result<Scenario> {
-    let scenario = read_scenario_from_text(protocols, path, text, set)?;
+    let selected = SelectedScenario::from_text(path.to_owned(), text.to_owned());
+    let (scenario, _) = selected.decode(protocols, set)?;
     print_warnings([&scenario]);
 
     Ok(scenario)
-}
-
-pub(super) fn read_scenario_from_text(
-    protocols: &[ProtocolSpec],
-    path: &Path,
-    text: &str,
-    set: &[String],
-) -> Result<Scenario> {
-    let reader = create_reader(protocols)
-        .set(set)
-        .opener(&open_referenced_file);
-
-    read_scenario_text(protocols, path, text.as_bytes(), |source| {
-        reader.read(source)
-    })
 }
 
 /// Fails if no node could start. Only commands that run the scenario may call this function,

@@ -1,12 +1,9 @@
 //! `atropos compare --vary`: a comparison for each value of a key.
 
-use std::io::Write;
-use std::process::Stdio;
-
 use serde_json::{Value, json};
 
 use crate::compare_summary::{find_answer, find_cell};
-use crate::folder::{Ended, Folder};
+use crate::folder::Folder;
 use crate::support::read_file;
 
 const ALONE: &str = r#"
@@ -273,21 +270,8 @@ fn scenario_from_a_pipe_is_read_once() {
         ("--vary nodes=3,5", "2 values of nodes"),
         ("--sweep-load 50,99", " 99.0/s"),
     ] {
-        let mut child = folder
-            .command(&format!("compare /dev/stdin --seeds 0..1 {option}"))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        child
-            .stdin
-            .take()
-            .unwrap()
-            .write_all(RIVALS.as_bytes())
-            .unwrap();
-
-        let out = Ended::new(child.wait_with_output().unwrap()).with(0).out;
+        let command = format!("compare /dev/stdin --seeds 0..1 {option}");
+        let out = folder.atropos_with_input(&command, RIVALS).with(0).out;
         assert!(out.contains(part), "{out}");
     }
 }

@@ -208,6 +208,15 @@ fn unused_fault_does_not_forbid_a_smaller_cluster() {
     assert_eq!(found["nodes"], 2);
     assert_eq!(found["unused"], json!(["[[faults]]", "network.loss"]));
 
+    if cfg!(unix) {
+        let command = "explore /dev/stdin --set nodes=2 --set network.loss=0.1 --json";
+        let piped = folder.atropos_with_input(command, &folder.read("test.toml"));
+
+        let piped: Value = serde_json::from_str(&piped.with(0).out).unwrap();
+        assert_eq!(piped["states"], found["states"].as_u64().unwrap());
+        assert_eq!(piped["unused"], found["unused"]);
+    }
+
     let errors = folder
         .atropos("explore test.toml --set nodez=2")
         .with(2)

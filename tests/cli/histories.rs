@@ -1,11 +1,9 @@
 //! History files at the command line: `atropos export`, its errors, and models of `atropos check`.
 
 use std::fs;
-use std::io::Write;
 use std::path::Path;
-use std::process::Stdio;
 
-use crate::folder::{Ended, Folder};
+use crate::folder::Folder;
 
 const EDN: &str = "[{:type :invoke, :f :write, :value [7 3], :process 0, :time 5, :error {:a \
      1.5}}\n {:type :info, :f :start, :process :nemesis}\n {:type :ok, :f :write, :value [7 3], \
@@ -150,22 +148,8 @@ fn histories_with_old_mac_line_ends_are_read() {
 #[test]
 fn export_reads_stdin_and_writes_to_devices() {
     let folder = Folder::new("pipes");
-    let command = folder
-        .command("export - --to edn")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .spawn();
-    let mut child = command.unwrap();
-    child
-        .stdin
-        .take()
-        .unwrap()
-        .write_all(JSONL.as_bytes())
-        .unwrap();
-    assert_eq!(
-        Ended::new(child.wait_with_output().unwrap()).with(0).out,
-        WRITTEN_EDN
-    );
+    let exported = folder.atropos_with_input("export - --to edn", JSONL);
+    assert_eq!(exported.with(0).out, WRITTEN_EDN);
 
     if cfg!(unix) {
         folder.write("a.jsonl", JSONL);

@@ -1105,17 +1105,5 @@ fn malformed_history_is_rejected_with_line_and_column() {
         twice.err
     );
 
-    let mut piped = folder
-        .command("check -")
-        .stdin(Stdio::piped())
-        .stdout(Stdio::null())
-        .spawn()
-        .unwrap();
-    piped
-        .stdin
-        .take()
-        .unwrap()
-        .write_all(VALID.as_bytes())
-        .unwrap();
-    assert_eq!(piped.wait().unwrap().code(), Some(0));
+    folder.atropos_with_input("check -", VALID).with(0);
 }

@@ -1,6 +1,7 @@
 //! A temporary folder in which a test runs `atropos`, and the exit code and output of the command.
 
 use std::ffi::OsString;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::LazyLock;
@@ -118,6 +119,22 @@ impl Folder {
     /// Runs `atropos` with these arguments, separated by spaces.
     pub fn atropos(&self, arguments: &str) -> Ended {
         Ended::new(self.command(arguments).output().unwrap())
+    }
+
+    /// Like [`Folder::atropos`], with `input` in a pipe to its stdin. The input must fit into the pipe.
+    pub fn atropos_with_input(&self, arguments: &str, input: &str) -> Ended {
+        let mut child = self
+            .command(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+
+        let stdin = child.stdin.as_mut().unwrap();
+        stdin.write_all(input.as_bytes()).unwrap();
+
+        Ended::new(child.wait_with_output().unwrap())
     }
 
     /// The paths of all files below `path`, relative to the folder and sorted.

@@ -317,7 +317,7 @@ fn save(world: &SmallWorld, folder: &Path, text: &str, page: Option<&str>) -> Re
 fn explain_panic(panic: &CaughtPanic) -> CommandError {
     CommandError::Input(format!(
         "a panic outside the handlers has ended the exploration: {panic}\n\
-         help: it calls `Clone` and `Hash` on each state of a node, a client and the monitor, and `Debug` on each timer"
+         help: an exploration calls `Clone` and `Hash` on each state of a node, a client and the monitor, and `Debug` on each timer"
     ))
 }
 

@@ -5,7 +5,8 @@ use std::path::Path;
 use super::ExploreArguments;
 use crate::base::keys::{SettingValue, Settings};
 use crate::base::{Latency, NodeId, SimDuration, pluralize};
-use crate::cli::{CommandError, Result, scenario_file, warnings};
+use crate::cli::scenario_file::{ScenarioText, SelectedScenario};
+use crate::cli::{CommandError, Result, warnings};
 use crate::engine::{Deed, OrderedStep};
 use crate::explore::{Budget, Limit};
 use crate::report::palette::escape_for_terminal;
@@ -139,15 +140,14 @@ fn load_with_overrides(
     args: &ExploreArguments,
     protocols: &[ProtocolSpec],
 ) -> Result<(Scenario, Vec<String>)> {
-    let path = Path::new(&args.scenario);
-    let is_pipe = path.exists() && !path.is_file();
+    let original = read_original(&args.scenario, protocols)?;
 
-    let error = match load_original(&args.scenario, &args.set, protocols) {
-        Ok(scenario) => return Ok((scenario, Vec::new())),
-        Err(error) if is_pipe || args.set.is_empty() => return Err(error),
+    let error = match original.decode(protocols, &args.set) {
+        Ok((scenario, _)) => return Ok((scenario, Vec::new())),
+        Err(error) if args.set.is_empty() => return Err(error),
         Err(error) => error,
     };
-    let Ok(whole) = load_original(&args.scenario, &[], protocols) else {
+    let Ok((whole, _)) = original.decode(protocols, &[]) else {
         return Err(error);
     };
 
@@ -157,24 +157,22 @@ fn load_with_overrides(
     Ok((used, unused))
 }
 
-fn load_original(name: &str, set: &[String], protocols: &[ProtocolSpec]) -> Result<Scenario> {
+fn read_original<'a>(name: &'a str, protocols: &[ProtocolSpec]) -> Result<SelectedScenario<'a>> {
     let names = Vec::from_iter(protocols.iter().map(|protocol| protocol.name));
 
     match find_name_within_two_edits(name, &names).filter(|_| !Path::new(name).is_file()) {
         Some(protocol) if protocol == name => {}
-        Some(protocol)
-            if !name.contains('/') && scenario_file::ScenarioText::read(name).is_err() =>
-        {
+        Some(protocol) if !name.contains('/') && ScenarioText::read(name).is_err() => {
             return Err(CommandError::Input(format!(
                 "`{name}` is no scenario and no protocol; did you mean `{protocol}`?"
             )));
         }
-        _ => return Ok(scenario_file::read_scenario_and_files(protocols, name, set)?.0),
+        _ => return SelectedScenario::read(name),
     }
 
     let text = format!("edition = {NEWEST_EDITION}\nprotocol = \"{name}\"\n");
     let path = format!("{name}.toml");
-    scenario_file::read_scenario_from_text(protocols, Path::new(&path), &text, set)
+    Ok(SelectedScenario::from_text(path.into(), text))
 }
 
 fn check_arguments(args: &ExploreArguments, original: &Scenario) -> Result<(), String> {
