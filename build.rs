@@ -112,8 +112,9 @@ fn pad_library(path: &Path) -> io::Result<()> {
     let offset = read_number(&file[E_PHOFF]) as usize;
     let count = read_number(&file[E_PHNUM]) as usize;
 
-    let segment = file[offset..]
-        .chunks_exact_mut(SEGMENT_HEADER_BYTES)
+    let (segments, _) = file[offset..].as_chunks_mut::<SEGMENT_HEADER_BYTES>();
+    let segment = segments
+        .iter_mut()
         .take(count)
         .rfind(|segment| read_number(&segment[P_TYPE]) == PT_LOAD)
         .expect("a library has segments");

@@ -61,7 +61,7 @@ expect_compile_error() {
 # The pages change files, so they get a copy of the package, in a folder that stands for the clone.
 package=examples/my-protocol
 mkdir -p "$work/$package"
-cp -r "$root/$package"/{Cargo.lock,scenarios,src} "$work/$package"
+cp -R "$root/$package"/{Cargo.lock,scenarios,src} "$work/$package"
 sed "s|\"../..\"|\"$root\"|" "$root/$package/Cargo.toml" >"$work/$package/Cargo.toml"
 
 cd "$work"

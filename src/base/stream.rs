@@ -87,9 +87,9 @@ impl RandomStream {
     pub fn new(seed: Seed, name: RandomStreamId) -> Self {
         let mut key = [0u8; 32];
         let mut state = seed.0;
-        for word in key.chunks_exact_mut(8) {
+        for word in key.as_chunks_mut::<8>().0 {
             state = state.wrapping_add(GOLDEN);
-            word.copy_from_slice(&mix_bits(state).to_le_bytes());
+            *word = mix_bits(state).to_le_bytes();
         }
 
         let mut rng = ChaCha8Rng::from_seed(key);

@@ -5,6 +5,7 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 
+use base16ct::lower::encode_string;
 use sha2::{Digest, Sha256};
 
 use super::Result;
@@ -254,7 +255,7 @@ fn format_hash(name: &str, path: &Path) -> Option<String> {
         hash.update(bytes);
         file.consume(count);
     }
-    Some(format!("{:x}  {name}", hash.finalize()))
+    Some(format!("{}  {name}", encode_string(&hash.finalize())))
 }
 
 /// Servers name their version when they start, in no common form. Three short numbers suffice, as in

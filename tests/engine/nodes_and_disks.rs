@@ -573,7 +573,7 @@ fn random_targets_are_distinct_and_equally_likely() {
     assert_eq!((counters.crashes, log.peak_down), (40_000, 2));
 
     let mut pairs = [0u64; 25];
-    for pair in log.crashes.chunks_exact(2) {
+    for pair in log.crashes.as_chunks::<2>().0 {
         assert_eq!(pair[0].0, pair[1].0);
         pairs[(pair[0].1 * 5 + pair[1].1) as usize] += 1;
     }

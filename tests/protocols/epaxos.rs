@@ -36,7 +36,8 @@ fn list_latencies(outcome: &Outcome, client: u64) -> Vec<u64> {
     let own: Vec<_> = events.filter(|event| event.process == client).collect();
 
     let mut latencies = Vec::new();
-    for pair in own.chunks_exact(2).filter(|pair| pair[1].kind == Kind::Ok) {
+    let (pairs, _) = own.as_chunks::<2>();
+    for pair in pairs.iter().filter(|pair| pair[1].kind == Kind::Ok) {
         latencies.push(pair[1].time.unwrap().since(pair[0].time.unwrap()).as_ns());
     }
     latencies.sort_unstable();

@@ -31,7 +31,7 @@ build() (
 
 build_hashicorp_raft() {
     # `go mod tidy` writes files, so it gets a copy.
-    cp -r "$root/examples/programs/hashicorp-raft" .
+    cp -R "$root/examples/programs/hashicorp-raft" .
 
     if [ -d "$debian_gopath/src/github.com/hashicorp/raft" ]; then
         GO111MODULE=off GOPATH=$debian_gopath build raft hashicorp-raft

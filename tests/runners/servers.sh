@@ -45,7 +45,7 @@ repeat() {
     grep -o '"digest":"[0-9a-f]*"' runs >first
 
     rm -rf copy
-    cp -r "$examples/$folder" copy
+    cp -R "$examples/$folder" copy
     examples=$work sweep "copy/$(basename "$2")" "${@:3}"
     grep -o '"digest":"[0-9a-f]*"' runs | cmp first -
     echo "$1 has equal digests: $(wc -l <first) of $3 seeds"

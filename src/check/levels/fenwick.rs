@@ -23,7 +23,7 @@ impl<T: Copy, F: Fn(T, T) -> T> FenwickTree<T, F> {
         let mut at = self.tree.len() - 1 - index as usize;
         while at < self.tree.len() {
             self.tree[at] = (self.join)(self.tree[at], entry);
-            at += at & at.wrapping_neg();
+            at += at.isolate_lowest_one();
         }
     }
 

@@ -276,9 +276,10 @@ impl Ledger {
         let mut open = earlier.open.clone();
         open.retain(|index| *index >= self.reversals);
 
-        for index in count_before(earlier.returned)..count_before(returned) {
-            match self.transfers[index].acknowledged < invoked {
-                true => self.transfers[index].apply(&mut settled),
+        let before = self.transfers[..count_before(returned)].iter().enumerate();
+        for (index, transfer) in before.skip(count_before(earlier.returned)) {
+            match transfer.acknowledged < invoked {
+                true => transfer.apply(&mut settled),
                 false => open.push(index),
             }
         }

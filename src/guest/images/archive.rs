@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
 
+use base16ct::lower::encode_string;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
@@ -287,7 +288,7 @@ fn read_json<T: DeserializeOwned>(blobs: &Blobs, name: &str) -> Result<(T, Strin
         &mut bytes,
     )?;
 
-    let hash = format!("{:x}", Sha256::digest(&bytes));
+    let hash = encode_string(&Sha256::digest(&bytes));
     if find_hash(name).is_some_and(|expected| expected != hash) {
         return Err(describe(&"does not have its checksum"));
     }
@@ -315,7 +316,10 @@ fn apply_layer(layer: impl Read, builder: &mut TreeBuilder) -> Result<String, Bu
     }
 
     copy_bytes(&mut content, &mut io::sink())?;
-    Ok(format!("sha256:{:x}", content.hash.finalize()))
+    Ok(format!(
+        "sha256:{}",
+        encode_string(&content.hash.finalize())
+    ))
 }
 
 fn apply_entry(

@@ -11,6 +11,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+use base16ct::lower::encode_string;
 use rustix::fs::{FlockOperation, flock, syncfs};
 use sha2::{Digest, Sha256};
 
@@ -249,7 +250,7 @@ fn list_folders(parent: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 fn abbreviate(hash: Sha256) -> String {
-    format!("{:.16x}", hash.finalize())
+    encode_string(&hash.finalize()[..8])
 }
 
 impl Progress {

@@ -6,6 +6,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use base16ct::lower::encode_string;
 use sha2::{Digest, Sha256};
 
 use super::archive::HashingReader;
@@ -112,7 +113,7 @@ impl Listing {
                 hash = source.hash;
             }
         }
-        Ok(format!("files:{:x}", hash.finalize()))
+        Ok(format!("files:{}", encode_string(&hash.finalize())))
     }
 
     /// `join` would add a slash to the path of a single file.

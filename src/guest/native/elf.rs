@@ -53,7 +53,7 @@ impl Elf {
         let table_bytes = elf.read_field(0x38..0x3a) * SEGMENT_HEADER_BYTES;
         let table = elf.read(elf.find_offset_of_segments(), table_bytes)?;
 
-        let parse = |entry: &[u8]| Segment {
+        let parse = |entry: &[u8; SEGMENT_HEADER_BYTES as usize]| Segment {
             kind: read_number(&entry[..4]),
             rights: read_number(&entry[4..8]),
             offset: read_number(&entry[8..0x10]),
@@ -61,8 +61,8 @@ impl Elf {
             file_size: read_number(&entry[0x20..0x28]),
             size: read_number(&entry[0x28..0x30]),
         };
-        let entries = table.chunks_exact(SEGMENT_HEADER_BYTES as usize);
-        elf.segments = entries.map(parse).collect();
+        let (entries, _) = table.as_chunks();
+        elf.segments = entries.iter().map(parse).collect();
         Some(elf)
     }
 
@@ -86,15 +86,15 @@ impl Elf {
     pub(super) fn list_sections(&self) -> Option<Vec<Section>> {
         let table_bytes = self.read_field(0x3c..0x3e) * SECTION_HEADER_BYTES;
         let table = self.read(self.read_field(0x28..0x30), table_bytes)?;
-        let entries = || table.chunks_exact(SECTION_HEADER_BYTES as usize);
+        let (entries, _) = table.as_chunks::<{ SECTION_HEADER_BYTES as usize }>();
 
-        let of_names = entries().nth(self.read_field(0x3e..0x40) as usize)?;
+        let of_names = entries.get(self.read_field(0x3e..0x40) as usize)?;
         let names = self.read(
             read_number(&of_names[0x18..0x20]),
             read_number(&of_names[0x20..0x28]),
         )?;
 
-        let parse = |entry: &[u8]| {
+        let parse = |entry: &[u8; _]| {
             Some(Section {
                 name: read_text(&names, read_number(&entry[..4]))?.to_vec(),
                 address: read_number(&entry[0x10..0x18]),
@@ -102,7 +102,7 @@ impl Elf {
                 size: read_number(&entry[0x20..0x28]),
             })
         };
-        entries().map(parse).collect()
+        entries.iter().map(parse).collect()
     }
 
     /// Returns `None` unless the file has all these bytes.

@@ -162,9 +162,11 @@ fn read_segment(elf: &Elf, kind: u64) -> Option<Vec<u8>> {
 /// Returns the names of the dynamic symbols, each with a zero byte at its end.
 fn read_symbol_names(elf: &Elf) -> Option<Vec<u8>> {
     let entries = read_segment(elf, PT_DYNAMIC)?;
+    let (entries, _) = entries.as_chunks::<16>();
     let find_value = |tag| {
-        let mut entries = entries.chunks_exact(16);
-        let entry = entries.find(|entry| read_number(&entry[..8]) == tag)?;
+        let entry = entries
+            .iter()
+            .find(|entry| read_number(&entry[..8]) == tag)?;
         Some(read_number(&entry[8..]))
     };
 

@@ -76,10 +76,11 @@ fn read_table(elf: &Elf, sections: &[Section]) -> Option<Vec<u8>> {
     let section = find(".gopclntab").or_else(|| find(".go.buildinfo").and(find(".data.rel.ro")))?;
     let mut bytes = elf.read(section.offset, section.size)?;
 
-    let is_start = |word: &[u8]| {
+    let is_start = |word: &[u8; 8]| {
         [GO_1_2, GO_1_16, GO_1_18, GO_1_20].contains(&word[0]) && word[1..] == AFTER_MARK
     };
-    let start = 8 * bytes.chunks_exact(8).position(is_start)?;
+    let (words, _) = bytes.as_chunks();
+    let start = 8 * words.iter().position(is_start)?;
     Some(bytes.split_off(start))
 }
 

@@ -89,16 +89,16 @@ impl Meter {
             locals = locals.saturating_add(group?.0);
         }
 
-        let mut code = Code(body[..operators.original_position()].to_vec());
+        let mut copied = operators.original_position() as usize;
+        let mut code = Code(body[..copied].to_vec());
         self.charge(&mut code, 1 + locals.div_ceil(LOCALS_PER_FUEL));
         self.check(&mut code);
 
         let mut jumps = JumpFinder::default();
-        let mut copied = operators.original_position();
-
         while !operators.eof() {
-            let (operator, start) = operators.read_with_offset()?;
-            let end = operators.original_position();
+            let start = operators.original_position() as usize;
+            let operator = operators.read()?;
+            let end = operators.original_position() as usize;
 
             match (jumps.follow(&operator), operator) {
                 // The jump costs as much as the iteration that it saves.

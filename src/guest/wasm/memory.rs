@@ -49,9 +49,11 @@ impl Memory<'_> {
             return Err(Errno::Invalid);
         }
 
-        let vectors: Vec<Vector> = self
-            .slice(address, count * VECTOR_SIZE)?
-            .chunks_exact(VECTOR_SIZE as usize)
+        let bytes = self.slice(address, count * VECTOR_SIZE)?;
+        let (records, _) = bytes.as_chunks::<{ VECTOR_SIZE as usize }>();
+
+        let vectors: Vec<Vector> = records
+            .iter()
             .map(|record| Vector {
                 address: u32::from_le_bytes(field(record, 0)),
                 size: u32::from_le_bytes(field(record, 4)),

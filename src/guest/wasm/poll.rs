@@ -50,9 +50,11 @@ impl Poll {
         }
         memory.slice(events_out, count * EVENT_SIZE)?;
 
-        let subscriptions = memory
-            .slice(subscriptions, count * SUBSCRIPTION_SIZE)?
-            .chunks_exact(SUBSCRIPTION_SIZE as usize)
+        let bytes = memory.slice(subscriptions, count * SUBSCRIPTION_SIZE)?;
+        let (records, _) = bytes.as_chunks::<{ SUBSCRIPTION_SIZE as usize }>();
+
+        let subscriptions = records
+            .iter()
             .map(|record| Subscription {
                 user_data: field(record, 0),
                 event_type: record[8],

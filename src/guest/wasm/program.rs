@@ -89,8 +89,6 @@ fn create_engine(cache: Option<Cache>) -> wasmtime::Result<Engine> {
     let mut config = Config::new();
     config.cache(cache);
 
-    // A WASI call that waits suspends the stack of the program.
-    config.async_support(true);
     let mut stack_bytes = MAX_STACK_BYTES;
 
     // By default, each node reserves 4 GiB of addresses, which saves the checks of bounds.
@@ -100,6 +98,7 @@ fn create_engine(cache: Option<Cache>) -> wasmtime::Result<Engine> {
         stack_bytes /= 8;
     }
     config.max_wasm_stack(stack_bytes);
+    // A WASI call that waits suspends the stack of the program.
     config.async_stack_size(stack_bytes + STACK_BYTES_OF_HOST);
 
     // These results would depend on the processor.
@@ -109,7 +108,7 @@ fn create_engine(cache: Option<Cache>) -> wasmtime::Result<Engine> {
     config.wasm_memory64(false);
 
     // Go prints its own backtraces, and these tables take time to load.
-    config.wasm_backtrace(false);
+    config.wasm_backtrace_max_frames(None);
     config.generate_address_map(false);
     config.native_unwind_info(cfg!(windows));
 

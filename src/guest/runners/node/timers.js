@@ -34,7 +34,7 @@ class Timeout {
   #repeats;
   #hasRef = true;
   #isCleared = false;
-  /** @type {ReturnType<DeadlineQueue["add"]> | undefined} */
+  /** @type {ReturnType<typeof deadlines.add> | undefined} */
   #entry;
 
   /**

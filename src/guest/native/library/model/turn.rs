@@ -53,7 +53,7 @@ pub(crate) fn format_stdin(messages: &[u8]) -> impl Iterator<Item = u8> {
         other => other,
     };
 
-    messages.iter().map(restore_break).chain([b'\n'])
+    messages.iter().map(restore_break).chain(*b"\n")
 }
 
 fn parse_word<T: FromStr>(word: &[u8]) -> Option<T> {

@@ -397,7 +397,7 @@ fn list_passed_descriptors(control: &[u8]) -> Vec<i32> {
 
     let words = messages
         .into_iter()
-        .flat_map(|(_, data)| control[data].chunks_exact(4));
+        .flat_map(|(_, data)| control[data].as_chunks::<4>().0);
     words.map(|word| read_word(word).cast_signed()).collect()
 }
 
