@@ -3,30 +3,29 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{Read, Result, Write};
 use std::ops::RangeBounds;
 use std::sync::{Arc, Mutex};
 
-use openraft::storage::{LogFlushed, RaftLogStorage};
-use openraft::{Entry, LogId, LogState, RaftLogReader, StorageError, StorageIOError, Vote};
+use openraft::storage::{IOFlushed, RaftLogStorage};
+use openraft::type_config::alias::{EntryOf, LogIdOf, VoteOf};
+use openraft::{LogIdOptionExt, LogState, RaftLogReader};
 use serde::{Deserialize, Serialize};
 
 use crate::Types;
 
-type Result<T> = std::result::Result<T, StorageError<u64>>;
-
 #[derive(Serialize, Deserialize)]
 enum Record {
-    Vote(Vote<u64>),
-    Entry(Entry<Types>),
+    Vote(VoteOf<Types>),
+    Entry(EntryOf<Types>),
     /// Removes the entries from this index on.
     Truncate(u64),
 }
 
 #[derive(Default)]
 struct Content {
-    vote: Option<Vote<u64>>,
-    entries: BTreeMap<u64, Entry<Types>>,
+    vote: Option<VoteOf<Types>>,
+    entries: BTreeMap<u64, EntryOf<Types>>,
 }
 
 #[derive(Clone)]
@@ -37,7 +36,7 @@ pub struct Log {
 }
 
 impl Log {
-    pub fn open(path: &str, syncs: bool) -> io::Result<Self> {
+    pub fn open(path: &str, syncs: bool) -> Result<Self> {
         let mut file = File::options()
             .create(true)
             .read(true)
@@ -69,7 +68,7 @@ impl Log {
         })
     }
 
-    fn write(&self, records: Vec<Record>) -> io::Result<()> {
+    fn write(&self, records: Vec<Record>) -> Result<()> {
         let mut text = String::new();
         for record in &records {
             text += &(serde_json::to_string(record)? + "\n");
@@ -89,10 +88,7 @@ impl Log {
 
     async fn store(&self, records: Vec<Record>) -> Result<()> {
         let log = self.clone();
-        let written = tokio::task::spawn_blocking(move || log.write(records))
-            .await
-            .unwrap();
-        written.map_err(|error| StorageIOError::write(&error).into())
+        tokio::task::spawn_blocking(move || log.write(records)).await?
     }
 }
 
@@ -107,7 +103,7 @@ impl Content {
 }
 
 impl RaftLogReader<Types> for Log {
-    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<Entry<Types>>>
+    async fn try_get_log_entries<R>(&mut self, range: R) -> Result<Vec<EntryOf<Types>>>
     where
         R: RangeBounds<u64> + Clone + Debug + Send,
     {
@@ -117,6 +113,10 @@ impl RaftLogReader<Types> for Log {
             .range(range)
             .map(|(_, entry)| entry.clone())
             .collect())
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<VoteOf<Types>>> {
+        Ok(self.content.lock().unwrap().vote)
     }
 }
 
@@ -136,29 +136,25 @@ impl RaftLogStorage<Types> for Log {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote<u64>) -> Result<()> {
+    async fn save_vote(&mut self, vote: &VoteOf<Types>) -> Result<()> {
         self.store(vec![Record::Vote(*vote)]).await
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote<u64>>> {
-        Ok(self.content.lock().unwrap().vote)
-    }
-
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Result<()>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<Types>) -> Result<()>
     where
-        I: IntoIterator<Item = Entry<Types>> + Send,
+        I: IntoIterator<Item = EntryOf<Types>> + Send,
     {
         self.store(entries.into_iter().map(Record::Entry).collect())
             .await?;
-        callback.log_io_completed(Ok(()));
+        callback.io_completed(Ok(()));
         Ok(())
     }
 
-    async fn truncate(&mut self, first: LogId<u64>) -> Result<()> {
-        self.store(vec![Record::Truncate(first.index)]).await
+    async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> Result<()> {
+        self.store(vec![Record::Truncate(last.next_index())]).await
     }
 
-    async fn purge(&mut self, _: LogId<u64>) -> Result<()> {
+    async fn purge(&mut self, _: LogIdOf<Types>) -> Result<()> {
         unreachable!("the server takes no snapshots")
     }
 }

@@ -8,19 +8,20 @@ mod state;
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::io::Cursor;
 use std::sync::Arc;
 
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::AppendEntriesRequest;
 use openraft::{BasicNode, Config, SnapshotPolicy};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use network::{Message, PORT};
+use network::{AppendResponse, Message, PORT};
 
 openraft::declare_raft_types!(Types: D = state::Command, R = serde_json::Value);
 
-type Raft = openraft::Raft<Types>;
+type Raft = openraft::Raft<Types, state::State>;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
@@ -62,7 +63,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
             accepted = listener.accept() => drop(tokio::spawn(serve(accepted?.0, raft.clone()))),
             changed = metrics.changed() => {
                 changed?;
-                let metrics = metrics.borrow();
+                let metrics = metrics.borrow_watched();
                 metrics.running_state.clone()?;
 
                 let state = Some((metrics.state, metrics.current_term));
@@ -80,7 +81,7 @@ async fn serve(stream: TcpStream, raft: Raft) -> std::io::Result<()> {
 
     while let Some(line) = lines.next_line().await? {
         let response = match serde_json::from_str(&line) {
-            Ok(Message::Append(request)) => json!(raft.append_entries(request).await.ok()),
+            Ok(Message::Append(request)) => json!(append(request, &raft).await),
             Ok(Message::Vote(request)) => json!(raft.vote(request).await.ok()),
             Err(_) => execute(serde_json::from_str(&line)?, &raft).await,
         };
@@ -89,9 +90,14 @@ async fn serve(stream: TcpStream, raft: Raft) -> std::io::Result<()> {
     Ok(())
 }
 
+async fn append(request: AppendEntriesRequest<Types>, raft: &Raft) -> Option<AppendResponse> {
+    let result = raft.append_entries(request).await.ok()?;
+    Some(result.map_err(Into::into))
+}
+
 /// Reads go through the log too.
 async fn execute(command: state::Command, raft: &Raft) -> serde_json::Value {
-    if !raft.metrics().borrow().state.is_leader() {
+    if !raft.metrics().borrow_watched().state.is_leader() {
         return json!({ "type": "error", "code": 11, "text": "not the leader" });
     }
 

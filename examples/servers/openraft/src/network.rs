@@ -1,15 +1,15 @@
 //! The calls between the members, as lines of JSON over TCP.
 
-use std::error::Error;
 use std::io;
 
-use openraft::error::{InstallSnapshotError, RPCError, RaftError, Unreachable};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendError, VoteRequest,
+    VoteResponse,
 };
-use openraft::{BasicNode, RaftNetwork, RaftNetworkFactory};
+use openraft::type_config::alias::{LogIdOf, SnapshotOf, VoteOf};
+use openraft::{BasicNode, RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -19,13 +19,16 @@ use crate::Types;
 
 pub const PORT: u16 = 7000;
 
-type Result<T, E = RaftError<u64>> = std::result::Result<T, RPCError<u64, BasicNode, E>>;
+type Result<T, E = RPCError<Types>> = std::result::Result<T, E>;
 
 #[derive(Serialize, Deserialize)]
 pub enum Message {
     Append(AppendEntriesRequest<Types>),
-    Vote(VoteRequest<u64>),
+    Vote(VoteRequest<Types>),
 }
+
+/// Unlike `AppendResult`, it implements the traits of serde.
+pub type AppendResponse = Result<Option<LogIdOf<Types>>, StreamAppendError<Types>>;
 
 pub struct Network;
 
@@ -65,30 +68,39 @@ impl Peer {
         Ok(response)
     }
 
-    async fn call<T: DeserializeOwned, E: Error>(&mut self, message: Message) -> Result<T, E> {
+    async fn call<T: DeserializeOwned>(&mut self, message: Message) -> Result<T> {
         let response = self.exchange(message).await;
         response.map_err(|error| Unreachable::new(&error).into())
     }
 }
 
-impl RaftNetwork<Types> for Peer {
+impl RaftNetworkV2<Types> for Peer {
+    type SnapshotData = ();
+
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<u64>> {
-        self.call(Message::Append(request)).await
+    ) -> Result<AppendResult<Types>> {
+        let response: AppendResponse = self.call(Message::Append(request)).await?;
+        Ok(response.map_err(Into::into))
     }
 
-    async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Result<VoteResponse<u64>> {
+    async fn vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        _: RPCOption,
+    ) -> Result<VoteResponse<Types>> {
         self.call(Message::Vote(request)).await
     }
 
-    async fn install_snapshot(
+    async fn full_snapshot(
         &mut self,
-        _: InstallSnapshotRequest<Types>,
+        _: VoteOf<Types>,
+        _: SnapshotOf<Types, ()>,
+        _: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
-    ) -> Result<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>> {
+    ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         unreachable!("the server takes no snapshots")
     }
 }

@@ -1,21 +1,19 @@
 //! The map, in memory. After a restart, the server applies the whole log again.
 
 use std::collections::BTreeMap;
-use std::io::Cursor;
+use std::fmt::{self, Display, Formatter};
+use std::io::Result;
 
-use openraft::storage::RaftStateMachine;
-use openraft::{
-    BasicNode, Entry, EntryPayload, LogId, RaftSnapshotBuilder, Snapshot, SnapshotMeta,
-    StorageError, StoredMembership,
-};
+use futures_util::{Stream, TryStreamExt};
+use openraft::storage::{EntryResponder, RaftStateMachine};
+use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
+use openraft::{EntryPayload, RaftSnapshotBuilder};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::Types;
 
-type Result<T> = std::result::Result<T, StorageError<u64>>;
-type Membership = StoredMembership<u64, BasicNode>;
-type SnapshotData = Box<Cursor<Vec<u8>>>;
+type Membership = StoredMembershipOf<Types>;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "lowercase")]
@@ -25,10 +23,16 @@ pub enum Command {
     Cas { key: i64, from: i64, to: i64 },
 }
 
+impl Display for Command {
+    fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{self:?}")
+    }
+}
+
 #[derive(Default)]
 pub struct State {
     values: BTreeMap<i64, i64>,
-    applied: Option<LogId<u64>>,
+    applied: Option<LogIdOf<Types>>,
     membership: Membership,
 }
 
@@ -50,34 +54,37 @@ impl State {
 }
 
 impl RaftStateMachine<Types> for State {
+    type SnapshotData = ();
     type SnapshotBuilder = State;
 
-    async fn applied_state(&mut self) -> Result<(Option<LogId<u64>>, Membership)> {
+    async fn applied_state(&mut self) -> Result<(Option<LogIdOf<Types>>, Membership)> {
         Ok((self.applied, self.membership.clone()))
     }
 
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Value>>
+    async fn apply<S>(&mut self, mut entries: S) -> Result<()>
     where
-        I: IntoIterator<Item = Entry<Types>> + Send,
+        S: Stream<Item = Result<EntryResponder<Types>>> + Unpin + Send,
     {
-        let mut responses = Vec::new();
-
-        for entry in entries {
+        while let Some((entry, responder)) = entries.try_next().await? {
             self.applied = Some(entry.log_id);
-            responses.push(match entry.payload {
+            let response = match entry.payload {
                 EntryPayload::Normal(command) => self.execute(command),
                 EntryPayload::Membership(members) => {
                     self.membership = Membership::new(self.applied, members);
                     Value::Null
                 }
                 EntryPayload::Blank => Value::Null,
-            });
+            };
+
+            if let Some(responder) = responder {
+                responder.send(response);
+            }
         }
 
-        Ok(responses)
+        Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf<Types, ()>>> {
         Ok(None)
     }
 
@@ -85,21 +92,15 @@ impl RaftStateMachine<Types> for State {
         unreachable!("the server takes no snapshots")
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<SnapshotData> {
-        unreachable!("the server takes no snapshots")
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        _: &SnapshotMeta<u64, BasicNode>,
-        _: SnapshotData,
-    ) -> Result<()> {
+    async fn install_snapshot(&mut self, _: &SnapshotMetaOf<Types>, _: ()) -> Result<()> {
         unreachable!("the server takes no snapshots")
     }
 }
 
 impl RaftSnapshotBuilder<Types> for State {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<Types>> {
+    type SnapshotData = ();
+
+    async fn build_snapshot(&mut self) -> Result<SnapshotOf<Types, ()>> {
         unreachable!("the server takes no snapshots")
     }
 }
