@@ -116,6 +116,7 @@ fn rare_failed_start_of_a_client_is_unknown() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn rare_exit_at_the_start_of_a_program_is_a_violation() {
     const ANSWER: &str = r#"s/.*"src":"\(c[0-9]*\)".*"body":{\(.*\)"msg_id":\([0-9]*\).*"type":"\([a-z]*\)".*/{"src":"n0","dest":"\1","body":{\2"in_reply_to":\3,"type":"\4_ok"}}/"#;
 
@@ -185,6 +186,7 @@ fn rare_failure_of_a_client_is_unknown() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn known_failures_are_counted_and_set_aside() {
     let folder = create_race("", GAMBLE);
     let sweep = |options: &str| {
@@ -283,6 +285,7 @@ fn read_results(folder: &Folder) -> Vec<(String, Vec<u8>)> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn sweep_that_is_killed_twice_has_the_same_files() {
     let cases = [
         ("", "results/test/sweep.journal"),

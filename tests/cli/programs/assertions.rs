@@ -51,6 +51,7 @@ fn run(folder: &Folder) -> Value {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn no_way_of_writing_loses_an_assertion() {
     let asserts = &*ASSERTS;
     let mut cases = vec![

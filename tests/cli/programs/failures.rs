@@ -13,6 +13,7 @@ use crate::support::signals::{Signal, send_signal};
 const NO_TIMEOUT: &str = "--set program.turn_timeout=10m";
 
 #[test]
+#[ignore = "slow tier"]
 fn failure_names_node_time_and_stderr() {
     let Some(folder) = create_folder() else {
         return;

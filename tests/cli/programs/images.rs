@@ -729,6 +729,7 @@ fn program_of_musl_draws_the_numbers_of_its_seed() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn failure_in_a_container_shrinks_and_repeats_from_its_folder() {
     let folder = create_root();
     install(&folder.0.join("app"), Path::new(&*STORE), "/store");

@@ -92,6 +92,7 @@ fn refusal_in_flight_at_a_restart_arrives() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn calls_follow_their_man_pages() {
     let Some(folder) = open_cases() else { return };
 

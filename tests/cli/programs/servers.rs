@@ -422,6 +422,7 @@ fn runs_repeat_under_all_faults() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn every_command_finds_and_explains_a_lost_write() {
     let partition = describe_fault(
         "partition",

@@ -53,6 +53,7 @@ fn each_workload_is_judged_after_a_cut() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn server_that_does_not_start_again_fails() {
     for (switch, kind) in [
         ("exits-in-recovery", "program/exit"),
