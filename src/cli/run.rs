@@ -13,7 +13,7 @@ use super::run_options::{RunOptions, SeedRange};
 use super::sweep::{SweepPlan, SweepScenario, run_sweep};
 use super::warnings::report_warnings_of_run;
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder, scenario_file};
-use crate::base::ForkedSeed;
+use crate::base::{ForkedSeed, pluralize};
 use crate::check::Verdict;
 use crate::faults::{TrialAccount, TrialOrder};
 use crate::report::palette::{FAINT, WARNING, style_text};
@@ -243,6 +243,15 @@ fn end_interrupted_run(
 
     let (label, folder) = (style_text(WARNING, "interrupted:"), folder.display());
     let _ = writeln!(session.err, "{label} the logs so far are in {folder}");
+
+    // A failure would have ended the trials of a crash test.
+    if scenario.is_crash_test()
+        && let Some(count @ 1..) = progress.find_finished_trials()
+    {
+        let states = pluralize(count, "state", "states");
+        let _ = writeln!(session.err, "No violation in {states} so far.");
+    }
+
     session.exit_code = ExitCode::Interrupted;
     Ok(())
 }

@@ -110,9 +110,19 @@ impl Caveats {
         scenario: &Scenario,
         (kind, message): (CaveatKind, String),
     ) {
-        if let Some(origin) = scenario.origin_of_protocol() {
-            self.add(kind, origin, escape_terminal_controls(&message));
+        let Some(mut origin) = scenario.origin_of_protocol().cloned() else {
+            return;
+        };
+
+        // A seed concerns the whole file, and can come from the command line.
+        if kind == CaveatKind::UnreachedCut {
+            origin = Arc::new(Origin {
+                path: origin.path.clone(),
+                line: 1,
+                column: 1,
+            });
         }
+        self.add(kind, &origin, escape_terminal_controls(&message));
     }
 
     /// The workloads with final reads end all faults at `clients.until`.

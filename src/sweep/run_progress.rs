@@ -60,6 +60,14 @@ impl RunProgress {
         lock(&self.position).stage = Stage::Trials(count);
     }
 
+    /// Returns the number of finished trials, if the run is at this stage.
+    pub(crate) fn find_finished_trials(&self) -> Option<u64> {
+        match lock(&self.position).stage {
+            Stage::Trials(count) => Some(count),
+            _ => None,
+        }
+    }
+
     pub(super) fn keep_logs(&self, outcome: &Outcome) {
         if let Some(program) = &outcome.program {
             self.logs.get_or_init(|| program.list_log_files());

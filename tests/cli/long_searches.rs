@@ -671,8 +671,36 @@ fn interrupted_startup_keeps_its_logs() {
     }
 }
 
-/// Presses Ctrl-C once a program has written to the pipe `running`. Returns the log of the first node.
+/// The states come in the order of the kills, so the third one has `a` and lacks `b`.
+#[test]
+fn interrupted_crash_test_counts_its_states() {
+    let folder = Folder::new("crash-test");
+    let check = "[ $(wc -l) = 1 ] && [ ! -e b ] || exit 0
+        echo > $(dirname $0)/running; while :; do sleep 0.001; done";
+    write_script(&folder, "check.sh", check);
+
+    folder.write(
+        "test.toml",
+        "protocol = 'servers'\nnodes = 1\n[servers]\nbin = 'check.sh'\ncheck = '{{ bin }}'\n\
+         run = 'mkdir a; echo 1; mkdir b'\nready_timeout = '1h'",
+    );
+
+    let err = press_ctrl_c(&folder);
+    assert!(err.contains("No violation in 2 states so far."), "{err}");
+}
+
+/// Returns the log of the first node.
 fn interrupt_run(folder: &Folder) -> String {
+    let err = press_ctrl_c(folder);
+    assert!(
+        err.contains("logs so far are in results/test/interrupted"),
+        "{err}"
+    );
+    folder.read("results/test/interrupted/n0.log")
+}
+
+/// Waits until a program of `run` has written to the pipe `running`. Returns the text on stderr.
+fn press_ctrl_c(folder: &Folder) -> String {
     let pipe = folder.0.join("running");
     Ended::new(create_command("mkfifo").arg(&pipe).output().unwrap()).with(0);
 
@@ -681,10 +709,5 @@ fn interrupt_run(folder: &Folder) -> String {
     fs::read(pipe).unwrap();
     send_signal(&run, Signal::INT);
 
-    let err = Ended::new(run.wait_with_output().unwrap()).err;
-    assert!(
-        err.contains("logs so far are in results/test/interrupted"),
-        "{err}"
-    );
-    folder.read("results/test/interrupted/n0.log")
+    Ended::new(run.wait_with_output().unwrap()).err
 }

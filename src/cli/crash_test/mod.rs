@@ -83,11 +83,14 @@ pub(super) fn test_crashes(args: &CrashTestArguments, session: &mut CommandConte
     let default_path = || args.out.join(format!("{COMMAND}.toml"));
     let path = args.scenario.clone().unwrap_or_else(default_path);
 
-    let mut templates = Templates::default();
+    let commands = args.prepare.iter().chain([&args.run, &args.check]);
+    let mut templates = Templates::new(commands);
     let text = format_scenario(args, path.parent().unwrap_or(Path::new("")), &mut templates);
 
-    for note in list_notes(args, &templates).filter(|_| !session.quiet) {
-        let _ = writeln!(session.err, "note: {note}");
+    if !session.quiet {
+        for note in list_notes(args, &templates) {
+            let _ = writeln!(session.err, "note: {note}");
+        }
     }
 
     let scenario =
@@ -121,21 +124,37 @@ pub(super) fn test_crashes(args: &CrashTestArguments, session: &mut CommandConte
     print_path(&path, session)
 }
 
-/// Lists what the commands do not get, although the user may expect it.
-fn list_notes<'a>(
-    args: &'a CrashTestArguments,
-    templates: &'a Templates,
-) -> impl Iterator<Item = String> + 'a {
-    let files = templates.list_other_files().map(|name| {
-        format!("`{name}` means a file on the simulated disk; give yours by its absolute path")
-    });
+/// Lists what the commands get, or do not get, although the user may expect the opposite.
+fn list_notes(args: &CrashTestArguments, templates: &Templates) -> Vec<String> {
+    let mut notes = Vec::new();
+
+    // A check would pass on an old copy of a file that the workload creates.
+    let programs = templates.list_programs();
+    let programs = Vec::from_iter(programs.map(|path| format!("`{}`", path.display())));
+    if !programs.is_empty() {
+        let list = programs.join(", ");
+        notes.push(format!(
+            "taken from the current folder, and not from the simulated disk: {list}"
+        ));
+    }
+
+    for name in templates.list_unexecutable_files() {
+        notes.push(format!("`{name}` is not executable; run `chmod +x {name}`"));
+    }
+    for name in templates.list_other_files() {
+        notes.push(format!(
+            "`{name}` means a file on the simulated disk; give yours by its absolute path"
+        ));
+    }
 
     #[expect(clippy::disallowed_methods, reason = "only a note depends on it")]
     let is_unset = |entry: &&String| !entry.contains('=') && std::env::var_os(entry).is_none();
-    let variables = args.env.iter().filter(is_unset).map(|name| {
-        format!("you have no variable `{name}`, so the commands get none; write `{name}=VALUE`")
-    });
-    files.chain(variables)
+    for name in args.env.iter().filter(is_unset) {
+        notes.push(format!(
+            "you have no variable `{name}`, so the commands get none; write `{name}=VALUE`"
+        ));
+    }
+    notes
 }
 
 /// No state is tried before the workload has ended, so an endless one would ignore `--for`.

@@ -8,53 +8,91 @@ use std::path::{Path, PathBuf};
 
 use crate::cli::scenario_file::make_path_relative;
 
-/// The endings of the files that are a command's input, and never its data.
+/// The endings of the files that are usually a command's input, and not its data.
 const SCRIPTS: [&str; 12] = [
     "py", "sh", "bash", "js", "mjs", "rb", "pl", "php", "lua", "tcl", "sql", "jar",
 ];
 
 #[derive(Default)]
 pub(super) struct Templates {
+    /// The files to which a shell writes. They are on the simulated disk in all commands.
+    outputs: BTreeSet<PathBuf>,
     first_program: Option<PathBuf>,
+    programs: BTreeSet<PathBuf>,
     other_files: BTreeSet<String>,
+    /// The other files that stand where a shell expects a program.
+    unexecutable_files: BTreeSet<String>,
+}
+
+/// A word of a shell's line.
+struct Word<'a> {
+    text: &'a str,
+    /// The part of the line before it, without the last spaces and quotes.
+    before: &'a str,
+    separator: Option<char>,
 }
 
 impl Templates {
+    /// `lines` are all commands of the test.
+    pub(super) fn new<'a>(lines: impl Iterator<Item = &'a String>) -> Self {
+        let words = lines.flat_map(|line| split_words(line));
+        let outputs = words.filter(|word| word.before.ends_with('>'));
+
+        Templates {
+            outputs: outputs.map(|word| to_path(word.text).to_owned()).collect(),
+            ..Templates::default()
+        }
+    }
+
     pub(super) fn find_first_program(&self) -> Option<&Path> {
         self.first_program.as_deref()
     }
 
+    /// Lists the files that the commands take from the current folder.
+    pub(super) fn list_programs(&self) -> impl Iterator<Item = &PathBuf> {
+        self.programs.iter()
+    }
+
     /// Lists the words that name other files of the current folder, which the user may have meant.
     pub(super) fn list_other_files(&self) -> impl Iterator<Item = &String> {
-        self.other_files.iter()
+        self.other_files.difference(&self.unexecutable_files)
+    }
+
+    pub(super) fn list_unexecutable_files(&self) -> impl Iterator<Item = &String> {
+        self.unexecutable_files.iter()
     }
 
     pub(super) fn convert(&mut self, line: &str) -> String {
         let mut template = String::new();
-        let mut rest = line;
 
-        while !rest.is_empty() {
-            let word = find_word(rest, template.chars().next_back());
-            let separator = rest[word.len()..].chars().next();
-            rest = &rest[word.len() + separator.map_or(0, char::len_utf8)..];
-
-            // The shell could not write there.
-            let is_output = template.trim_end().ends_with('>');
-            if !is_output && is_program(word) {
-                template += &self.locate(Path::new(word));
-            } else {
-                let is_other = Path::new(word).is_relative() && Path::new(word).is_file();
-                self.other_files
-                    .extend((is_other && !is_output).then(|| word.to_owned()));
-                template += &escape(word);
-            }
-            template.extend(separator);
+        for word in split_words(line) {
+            template += &self.convert_word(&word);
+            template.extend(word.separator);
         }
         template
     }
 
+    fn convert_word(&mut self, word: &Word<'_>) -> String {
+        let path = to_path(word.text);
+        if self.outputs.contains(path) || !path.is_relative() || !path.is_file() {
+            return escape(word.text);
+        }
+
+        let is_command = word.before.is_empty() || word.before.ends_with([';', '&', '|', '(']);
+        if is_command && word.text.contains('/') && !is_executable(path) {
+            self.unexecutable_files.insert(word.text.to_owned());
+        }
+
+        if is_program(word.text) {
+            return self.locate(path);
+        }
+        self.other_files.insert(word.text.to_owned());
+        escape(word.text)
+    }
+
     fn locate(&mut self, program: &Path) -> String {
-        let program = program.strip_prefix(".").unwrap_or(program);
+        self.programs.insert(program.to_owned());
+
         let first = self.first_program.get_or_insert_with(|| program.to_owned());
         if first == program {
             return "{{ bin }}".to_owned();
@@ -73,6 +111,30 @@ impl Templates {
         };
         start.to_owned() + &escape(&path.to_string_lossy())
     }
+}
+
+fn to_path(word: &str) -> &Path {
+    let path = Path::new(word);
+    path.strip_prefix(".").unwrap_or(path)
+}
+
+fn split_words(line: &str) -> Vec<Word<'_>> {
+    let mut words = Vec::new();
+    let mut start = 0;
+
+    while start < line.len() {
+        let (before, rest) = line.split_at(start);
+        let text = find_word(rest, before.chars().next_back());
+        let separator = rest[text.len()..].chars().next();
+        start += text.len() + separator.map_or(0, char::len_utf8);
+
+        words.push(Word {
+            text,
+            before: before.trim_end_matches(|c: char| c.is_whitespace() || "'\"".contains(c)),
+            separator,
+        });
+    }
+    words
 }
 
 /// Returns the start of `text`. After a quote as `previous`, the name of a program can have spaces.

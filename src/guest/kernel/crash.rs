@@ -79,6 +79,11 @@ impl FileSystem {
                 _ => "the folder",
             };
 
+            let lack = match step.interrupted_sync {
+                Some(began) => format!("was {}", describe_interrupted_sync(began, start)),
+                None => format!("lacked an `fsync` of {remedy}"),
+            };
+
             let at = describe_time(at, start);
             let name = step.names.last().map_or(&[][..], |((_, name), _)| name);
             let mut names = step.names.iter().map(|(name, _)| name);
@@ -86,7 +91,7 @@ impl FileSystem {
                 changes: 1,
                 torn: 0,
                 is_visible: names.any(|name| self.names.get(name) != self.stored_names.get(name)),
-                description: format!("{what} {at}, which lacked an `fsync` of {remedy}"),
+                description: format!("{what} {at}, which {lack}"),
                 path: String::from_utf8_lossy(name).into_owned(),
                 written_at: Vec::new(),
             });
@@ -156,7 +161,7 @@ impl File {
         let size = self.stored.size;
 
         let lost = list_lost_writes(&edits, &fates);
-        let cause = self.describe_missing_sync(&lost, start_of_run);
+        let cause = self.describe_missing_sync(&edits, &lost, start_of_run);
         let times = lost.iter().map(|(at, ..)| *at);
         let of_run = times.filter(|at| *at >= start_of_run);
 
@@ -209,7 +214,12 @@ impl File {
     }
 
     /// Names the lost bytes, and the call that would have kept them.
-    fn describe_missing_sync(&self, lost: &[LostWrite], start_of_run: SimTime) -> String {
+    fn describe_missing_sync(
+        &self,
+        edits: &Edits,
+        lost: &[LostWrite],
+        start_of_run: SimTime,
+    ) -> String {
         if let Some((offset, _)) = self.failed.first() {
             return format!(": the sync of the bytes from {offset} on had failed");
         }
@@ -229,23 +239,31 @@ impl File {
         let from = lost.iter().map(|(_, from, _)| from).min();
         let to = lost.iter().map(|(.., to)| to).max();
 
-        let covers_all = |began: &SimTime| lost.iter().all(|(at, ..)| at <= began);
-        let lack = match self.interrupted_sync.filter(covers_all) {
-            Some(began) => format!(
-                "were in a sync that began {} and never ended",
-                describe_time(began, start_of_run)
-            ),
+        // Without a lost write, the loss is that of a size.
+        let latest = match lost.last() {
+            Some((at, ..)) => Some(*at),
+            None => edits.0.back().map(|edit| edit.at),
+        };
+        let interrupted = self.interrupted_sync.filter(|began| latest <= Some(*began));
+        let describe_lack = |verb: &str| match interrupted {
+            Some(began) => format!("{verb} {}", describe_interrupted_sync(began, start_of_run)),
             None => format!("lacked an `fsync` of the file{last_sync}"),
         };
 
         match (lost.first(), from.zip(to)) {
             (Some((at, ..)), Some((from, to))) => format!(
-                ": writes within the bytes {from} to {to}, the first {}, {lack}",
-                describe_time(*at, start_of_run)
+                ": writes within the bytes {from} to {to}, the first {}, {}",
+                describe_time(*at, start_of_run),
+                describe_lack("were")
             ),
-            _ => format!(": a change of its size lacked an `fsync` of the file{last_sync}"),
+            _ => format!(": a change of its size {}", describe_lack("was")),
         }
     }
+}
+
+fn describe_interrupted_sync(began: SimTime, start_of_run: SimTime) -> String {
+    let began = describe_time(began, start_of_run);
+    format!("in a sync that began {began} and never ended")
 }
 
 fn list_lost_writes(edits: &Edits, fates: &[Fate]) -> Vec<LostWrite> {

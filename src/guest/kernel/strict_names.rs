@@ -201,6 +201,7 @@ impl Step {
             names: vec![self.names[part].clone()],
             former: vec![self.former[part]],
             description: format!("a half of {}", self.description),
+            interrupted_sync: self.interrupted_sync,
         };
         (copy_part(0), copy_part(1))
     }

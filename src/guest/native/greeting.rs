@@ -138,8 +138,8 @@ impl Greeting {
 
         GuestFailure::Refused(match (&failure, self.denied.as_ref().filter(is_new)) {
             (GuestFailure::Ended(how), Some(call)) if exit_code != Some(0) => format!(
-                "{how} after it had tried {call}, which atropos cannot simulate: turn off the \
-                 feature that needs it"
+                "{how} after it had tried {call}, which atropos cannot simulate: avoid that with \
+                 another path or option"
             ),
             (GuestFailure::Ended(how), None) if lacks_command && is_first_start => {
                 format!(

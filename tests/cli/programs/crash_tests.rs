@@ -78,6 +78,29 @@ fn missing_sync_of_the_folder_is_named() {
     save(run, "--only-kills").with(0);
 }
 
+/// The promise comes before the sync, so the cut interrupts that.
+#[test]
+fn loss_within_a_sync_names_that_sync() {
+    const WITHIN: &str = "was in a sync that began";
+    const MISSING: &str = "which lacked an `fsync`";
+
+    for (change, sync, flags, cause) in [
+        ("touch new", "sync .", "", WITHIN),
+        ("touch new", "sync new", "", WITHIN),
+        ("touch new", "sync -f .", "", WITHIN),
+        ("touch new", "sync .", "--strict", WITHIN),
+        ("touch new", "sync new", "--strict", MISSING),
+        ("touch new", "sync file", "", MISSING),
+        (": >file", "sync file", "", WITHIN),
+    ] {
+        let run = format!("{change}; echo saved; {sync}");
+        let check = "! grep -q saved || [ -e new ] || [ ! -s file ]";
+
+        let ended = test(&Folder::new("crash-test"), &run, check, flags).with(1);
+        assert!(ended.unwrapped().contains(cause), "{run}: {}", ended.out);
+    }
+}
+
 #[test]
 fn kill_between_two_calls_is_found_and_replays() {
     let folder = Folder::new("crash-test");
@@ -253,12 +276,40 @@ fn commands_can_name_the_scripts_of_the_current_folder() {
     folder.write("my check.sh", "grep -q old file");
 
     let run = "x=ab; [ ${#x} = 2 ] && sh ./tools/write.sh";
-    test(&folder, run, "sh 'my check.sh'", "").with(0);
+    let err = test(&folder, run, "sh 'my check.sh'", "").with(0).err;
+    assert!(
+        err.contains("not from the simulated disk: `my check.sh`, `tools/write.sh`"),
+        "{err}"
+    );
     assert!(
         folder
             .read("results/crash-test.toml")
             .contains("bin = \"../tools/write.sh\"")
     );
+}
+
+#[test]
+fn output_of_a_shell_is_never_taken_from_the_current_folder() {
+    let folder = Folder::new("crash-test");
+    folder.write("dump.sql", "select 0;");
+
+    for output in [">dump.sql", "> './dump.sql'", ">>\"dump.sql\""] {
+        let run = format!("echo 'select 1;' {output}; echo saved");
+        let check = "! grep -q saved || grep -q select ./dump.sql";
+        test(&folder, &run, check, "").with(1);
+    }
+}
+
+#[test]
+fn program_that_is_not_executable_gets_a_note() {
+    for name in ["writer", "writer.sh"] {
+        let folder = Folder::new("crash-test");
+        folder.write(name, "#!/bin/sh");
+
+        let err = test(&folder, &format!("./{name}"), "true", "").with(2).err;
+        assert!(err.contains(&format!("run `chmod +x ./{name}`")), "{err}");
+        assert!(!err.contains("absolute path"), "{err}");
+    }
 }
 
 #[test]

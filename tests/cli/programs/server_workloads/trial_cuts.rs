@@ -378,7 +378,10 @@ fn cut_that_cannot_occur_is_reported() {
     let folder = create_gallery("g-set", "", 0);
 
     let err = folder.atropos("run test.toml --seed 0+cut9999").with(0).err;
-    assert!(err.contains("the run never reaches `cut9999`"), "{err}");
+    assert!(
+        err.contains("test.toml:1:1: the run never reaches `cut9999`"),
+        "{err}"
+    );
 
     for (arguments, needs) in [
         ("test.toml --seed 0+kill1", "a crash test"),
