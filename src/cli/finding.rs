@@ -19,8 +19,8 @@ use crate::history::write_jsonl_with_errors;
 use crate::report::palette::is_invisible_control_character;
 use crate::report::{FileBatch, remove_old_files};
 use crate::run::Outcome;
-use crate::scenario::Scenario;
 use crate::scenario::toml_strings::{replace_strings, unfold_strings};
+use crate::scenario::{ProtocolSpec, Scenario};
 
 pub(super) const FOLDER: &str = "finding";
 const MAX_VERSION_LINES: usize = 6;
@@ -28,6 +28,7 @@ const LOADED_FILES: &str = "loaded.sha256";
 const OWN_FILES: [&str; 4] = ["scenario.toml", "history.jsonl", "README.md", LOADED_FILES];
 
 pub(super) struct Finding<'a> {
+    pub(super) protocols: &'a [ProtocolSpec],
     pub(super) scenario: &'a Scenario,
     /// The file of `scenario`.
     pub(super) text: &'a str,
@@ -53,10 +54,11 @@ impl Finding<'_> {
 
         let text = replace_strings(self.text, &mut |string| {
             let copy = copies.programs.get(&string.value).cloned();
-            copy.filter(|_| ProgramFile::KEYS.contains(&string.key.as_str()))
+            copy.filter(|_| string.may_name_program())
         });
         let text = relocate_trees(&text, self.scenario, folder);
-        let text = copy_referenced_files(&text, self.scenario, self.files, &mut batch)?;
+        let text =
+            copy_referenced_files(&text, self.protocols, self.scenario, self.files, &mut batch)?;
         let text = unfold_strings(&text);
         batch.write("scenario.toml", |out| out.write_all(text.as_bytes()))?;
 

@@ -11,7 +11,6 @@ use super::exit_code::format_name_suggestion;
 use super::warnings::{print_advice, print_warning};
 use super::{CommandError, Result};
 use crate::base::decode_text;
-use crate::base::keys::ProgramFile;
 use crate::protocols::FEATURES;
 use crate::registry::{Registry, explain_missing_protocol};
 use crate::scenario::toml_strings::replace_strings;
@@ -281,7 +280,7 @@ pub(super) fn relocate_programs(text: &str, scenario: &Scenario, folder: &Path) 
     replace_strings(&text, &mut |string| {
         let path = paths
             .get(&string.value)
-            .filter(|_| ProgramFile::KEYS.contains(&string.key.as_str()))?;
+            .filter(|_| string.may_name_program())?;
         Some(
             make_path_relative(folder, Path::new(path))
                 .display()
@@ -399,7 +398,8 @@ pub(super) fn rewrite_relative_paths(
 
     let references = references.into_inner();
     let copy = replace_strings(text, &mut |string| {
-        let (_, file) = references.iter().find(|(name, _)| *name == string.value)?;
+        let reference = references.iter().find(|(name, _)| *name == string.value);
+        let (_, file) = reference.filter(|_| string.may_name_file(protocols))?;
         Some(
             make_path_relative(dir, Path::new(file))
                 .display()

@@ -20,7 +20,6 @@ use super::run_options::parse_simulated_time;
 use super::scenario_file::{self, ReferencedFiles};
 use super::warnings::{add_new_mistakes, report_mistakes};
 use super::{CommandContext, CommandError, ExitCode, Result, results_folder};
-use crate::base::keys::ProgramFile;
 use crate::base::{Digest, ForkedSeed, SimTime, pluralize};
 use crate::faults::TrialOrder;
 use crate::guest::Inspection;
@@ -139,7 +138,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
     }
 
     let text = scenario_file::relocate_programs(&shrunk.text, &small, &folder);
-    let text = copy_referenced_files(&text, &small, &files, &mut batch)?;
+    let text = copy_referenced_files(&text, session.protocols, &small, &files, &mut batch)?;
     let written = scenario_file
         .write_all(text.as_bytes())
         .and_then(|()| scenario_file.flush());
@@ -167,6 +166,7 @@ pub(super) fn shrink_failure(args: &ShrinkArguments, session: &mut CommandContex
 
     if small.servers().is_some() {
         let finding = Finding {
+            protocols: session.protocols,
             scenario: &small,
             text: &shrunk.text,
             files: &files,
@@ -570,6 +570,7 @@ fn keep_heads_of_servers(scenario: &Scenario, files: &ReferencedFiles) -> Refere
 /// names of the copies.
 pub(super) fn copy_referenced_files(
     text: &str,
+    protocols: &[ProtocolSpec],
     scenario: &Scenario,
     files: &ReferencedFiles,
     batch: &mut FileBatch,
@@ -578,9 +579,8 @@ pub(super) fn copy_referenced_files(
     let mut copies = Vec::new();
     let text = replace_strings(text, &mut |string| {
         // A copy of a program would lack the files that it imports.
-        if (has_programs && ProgramFile::KEYS.contains(&string.key.as_str()))
-            || string.may_name_tree()
-        {
+        let stays = (has_programs && string.may_name_program()) || string.may_name_tree();
+        if stays || !string.may_name_file(protocols) {
             return None;
         }
 

@@ -6,9 +6,11 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use toml_writer::{ToTomlValue, TomlStringBuilder};
 
+use super::ProtocolSpec;
 use super::images::IMAGE;
+use super::sources::EXTENDS;
 use crate::base::SortIndirectly;
-use crate::base::keys::quote_for_toml;
+use crate::base::keys::{KeyKind, ProgramFile, quote_for_toml};
 use crate::guest::Mounts;
 
 /// A string in a TOML text.
@@ -24,8 +26,29 @@ pub(crate) struct TomlString {
 impl TomlString {
     /// True for the path of an image, or of the source of a mount.
     pub(crate) fn may_name_tree(&self) -> bool {
-        let has_texts = ["variables", "files", "commands"].contains(&self.table.as_str());
-        (self.key == IMAGE && !has_texts) || self.table == Mounts::KEY
+        self.has_declared_key(&[IMAGE]) || self.table == Mounts::KEY
+    }
+
+    pub(crate) fn may_name_program(&self) -> bool {
+        self.has_declared_key(&ProgramFile::KEYS)
+    }
+
+    /// The value alone does not tell: a client can have the name of its workload.
+    pub(crate) fn may_name_file(&self, protocols: &[ProtocolSpec]) -> bool {
+        let mut names = vec![EXTENDS, "empirical", "matrix"];
+        for key in protocols.iter().flat_map(|spec| spec.section.keys) {
+            if matches!(key.kind, KeyKind::File | KeyKind::Program) {
+                names.push(key.name);
+            }
+        }
+
+        self.has_declared_key(&names) || self.may_name_tree()
+    }
+
+    /// In some tables, the user chooses the keys.
+    fn has_declared_key(&self, names: &[&str]) -> bool {
+        let has_free_keys = ["variables", "files", "commands"].contains(&self.table.as_str());
+        !has_free_keys && names.contains(&self.key.as_str())
     }
 }
 
@@ -111,6 +134,22 @@ mod tests {
         assert_eq!(list_values(&unfolded), list_values(text));
         assert_eq!(unfolded.lines().count(), 5, "{unfolded}");
         assert!(unfolded.ends_with("b = 'c' }"), "{unfolded}");
+    }
+
+    #[test]
+    fn only_keys_of_files_may_name_one() {
+        let text = "extends = 'a'\ndescription = 'b'\n\
+                    network.latency.empirical = 'c'\ntopology.matrix = 'd'\n\
+                    servers = { workload = 'e', processes = ['f'], variables.matrix = 'g' }";
+
+        let mut names = String::new();
+        replace_strings(text, &mut |string| {
+            if string.may_name_file(&[]) {
+                names.insert_str(0, &string.value);
+            }
+            None
+        });
+        assert_eq!(names, "acd");
     }
 
     #[test]
