@@ -230,9 +230,14 @@ fn end_faults_early(of_seed: &mut Scenario, at: SimTime) {
     let after = healing.at.min(at).since(SimTime::ZERO);
     let stops = of_seed.private().stops_at_recovery.unwrap_or(true);
 
+    // A run with `clients.until` never ends early, so its saved scenario would get a warning.
+    let may_stop = of_seed.clients.until.is_none();
+
     of_seed.edit_liveness(&|table| {
         table.insert_setting("after", SettingValue::Duration(after));
-        table.insert_setting("stop_at_recovery", SettingValue::Bool(stops));
+        if may_stop {
+            table.insert_setting("stop_at_recovery", SettingValue::Bool(stops));
+        }
     });
 }
 

@@ -56,6 +56,19 @@ fn draw_with_client(client: &str, servers: &str) -> Vec<Scenario> {
     (0..300).map(draw).collect()
 }
 
+/// With `clients.until`, the key would give the saved scenario a warning.
+#[test]
+fn only_a_seed_that_can_end_early_stops_at_recovery() {
+    for (workload, can_end_early) in [("lin-kv", true), ("g-set", false)] {
+        let all = draw_seeds(&format!("workload = '{workload}'")).concat();
+        assert_eq!(
+            all.contains("stop_at_recovery"),
+            can_end_early,
+            "{workload}"
+        );
+    }
+}
+
 fn list_unpromised_faults(servers: &str) -> BTreeSet<&'static str> {
     let all = draw_seeds(servers).concat();
     let occurs = |kind: &&str| {
