@@ -233,6 +233,11 @@ impl FaultEffects {
         }
     }
 
+    pub(crate) fn was_injected(&self, fault: usize) -> bool {
+        let record = self.faults.get(fault);
+        record.is_some_and(|record| record.was_injected)
+    }
+
     pub(crate) fn explain_missing_effect(
         &self,
         fault: usize,

@@ -169,9 +169,10 @@ fn end_workload(draft: &mut Draft, end: SimDuration) {
     draft.retain_faults(|fault| find_start(fault).is_none_or(|start| start <= end));
 
     let end = SettingValue::Duration(end + SimDuration::from_ms(1));
-    draft
-        .section_mut("[liveness]")
-        .insert_setting("after", end.clone());
+    let liveness = draft.section_mut("[liveness]");
+    liveness.insert_setting("after", end.clone());
+    liveness.remove_setting("stop_at_recovery");
+
     draft.section_mut("[clients]").insert_setting("until", end);
 }
 

@@ -5,6 +5,7 @@
 //! changed. The search therefore also tries each variant with new seeds, and with slightly
 //! different times of its faults.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
@@ -43,6 +44,8 @@ pub(super) struct Case {
     pub(super) has_syncs: bool,
     pub(super) random_faults: Vec<RandomFault>,
     pub(super) ineffective: IneffectiveFaults,
+    /// The positions of the faults that the run never injects, as for a moment that never comes.
+    pub(super) unused_tables: Vec<usize>,
     /// The line of each warning about the text of `draft`, or about its run.
     pub(super) warning_lines: Vec<usize>,
     /// The power cuts of `seed`, and the time of the first one.
@@ -115,7 +118,12 @@ impl Case {
         times.dedup();
         let first_cut = times.len().checked_sub(cuts.len());
 
+        let effects = &outcome.private().log.effects;
+        let tables = draft.list_fault_positions().into_iter().enumerate();
+        let unused = tables.filter(|(index, _)| !effects.was_injected(*index));
+
         Some(Case {
+            unused_tables: unused.map(|(_, table)| table).collect(),
             cut_at: first_cut.and_then(|index| times.get(index).copied()),
             cuts,
             cost: calculate_cost(draft, scenario, outcome),
@@ -201,6 +209,9 @@ const MIN_GAIN: f64 = 0.001;
 /// One fault or one operation less is a clear gain, and a rounder time is not.
 const CLEAR_GAIN: f64 = 0.15;
 
+/// Of a time limit. The measurements for the report get the rest.
+const SEARCH_SHARE: f64 = 0.85;
+
 /// The trials after a run take about as long as the run, and so does the second run of a cut.
 const RUNS_WITH_TRIALS: u64 = 3;
 
@@ -253,6 +264,9 @@ pub(super) struct Search<'a> {
     pub(super) ends_runs_at_time_limit: bool,
     /// If set, each variant looks for its own trial cuts, with so many trials. They resemble these.
     pub(super) trials: Option<(Vec<(CrashKind, Survivors)>, u64)>,
+    /// The variants of real servers that lacked the failure. Several passes list the same edits, and
+    /// each run takes seconds. Only counted tasks add to it, so the threads change no result.
+    misses: BTreeSet<u64>,
 }
 
 /// The search expects a clear gain over `cost` before its work reaches `max_work`.
@@ -271,6 +285,18 @@ struct Trial {
     runs: u64,
     work: u64,
     found: Option<Case>,
+    /// See [`Search::misses`]. It includes the known ones, which need no run.
+    misses: Vec<u64>,
+}
+
+impl Trial {
+    /// The result is that of `next`.
+    fn append(&mut self, next: Trial) {
+        self.runs += next.runs;
+        self.work += next.work;
+        self.found = next.found;
+        self.misses.extend(next.misses);
+    }
 }
 
 /// Ends a pass over tasks.
@@ -306,6 +332,7 @@ impl<'a> Search<'a> {
             gain_limit: None,
             ends_runs_at_time_limit: false,
             trials: None,
+            misses: BTreeSet::new(),
         };
 
         let seed = outcome.forked_seed();
@@ -416,8 +443,13 @@ impl<'a> Search<'a> {
     /// Returns the case if `draft` fails with `seed` for the original reason, whatever its cost.
     pub(super) fn reproduce(&mut self, draft: &Draft, seed: &ForkedSeed) -> Option<Case> {
         let trial = self.try_seeds(draft, std::slice::from_ref(seed), u64::MAX, |_| true);
+        self.count_trial(trial)
+    }
+
+    fn count_trial(&mut self, trial: Trial) -> Option<Case> {
         self.runs += trial.runs;
         self.work += trial.work;
+        self.misses.extend(trial.misses);
         trial.found
     }
 
@@ -457,6 +489,12 @@ impl<'a> Search<'a> {
                 break;
             }
 
+            let hash = self.hash_variant_of_servers(draft, scenario, seed);
+            if hash.is_some_and(|hash| self.misses.contains(&hash)) {
+                trial.misses.extend(hash);
+                continue;
+            }
+
             let Some(outcome) = self.run_variant(scenario, seed, max_events) else {
                 break;
             };
@@ -466,7 +504,11 @@ impl<'a> Search<'a> {
             trial.work += count_work(scenario, &outcome);
 
             let is_complete = events < max_events;
-            if !is_complete || !self.has_same_reason(&outcome) {
+            if !is_complete {
+                continue;
+            }
+            if !self.has_same_reason(&outcome) {
+                trial.misses.extend(hash);
                 continue;
             }
 
@@ -480,6 +522,23 @@ impl<'a> Search<'a> {
         }
 
         trial
+    }
+
+    /// Covers all that decides the result of [`Search::run_variant`].
+    fn hash_variant_of_servers(
+        &self,
+        draft: &Draft,
+        scenario: &Scenario,
+        seed: &ForkedSeed,
+    ) -> Option<u64> {
+        scenario.servers().filter(|_| self.model.is_none())?;
+
+        let trials = self.trials.as_ref().filter(|_| !self.is_last_step);
+        let seed = match trials {
+            Some(_) => seed.with_cuts(&[]),
+            None => seed.clone(),
+        };
+        Some(Digest::of((draft.to_toml(), format!("{seed} {trials:?}"))))
     }
 
     /// Returns false if the edits may have caused the failure: the variant damages too many disks,
@@ -654,7 +713,7 @@ impl<'a> Search<'a> {
         let mut trial = self.try_seeds(&draft, &seeds, limit_events(best), accepts);
 
         // Other times do not repair an invalid scenario.
-        let is_valid = trial.runs > 0 || seeds.is_empty();
+        let is_valid = trial.runs > 0 || !trial.misses.is_empty() || seeds.is_empty();
         for seed in perturbations {
             if !is_valid || trial.found.is_some() || self.is_cancelled() {
                 break;
@@ -662,11 +721,7 @@ impl<'a> Search<'a> {
 
             let own_seed = std::slice::from_ref(&best.seed);
             let perturbed = perturb_faults(&draft, seed);
-            let next = self.try_seeds(&perturbed, own_seed, limit_events(best), accepts);
-
-            trial.runs += next.runs;
-            trial.work += next.work;
-            trial.found = next.found;
+            trial.append(self.try_seeds(&perturbed, own_seed, limit_events(best), accepts));
         }
 
         trial
@@ -831,9 +886,7 @@ impl<'a> Search<'a> {
         selector: MessageSelector,
     ) -> Option<Case> {
         let trial = self.try_conversion(case, convert, selector);
-        self.runs += trial.runs;
-        self.work += trial.work;
-        trial.found
+        self.count_trial(trial)
     }
 
     fn try_conversion(&self, case: &Case, convert: Conversion, selector: MessageSelector) -> Trial {
@@ -847,7 +900,7 @@ impl<'a> Search<'a> {
 
     /// Converts the run of `best` with `seed`, if this run fails too.
     fn try_conversion_with_seed(&self, best: &Case, convert: Conversion, seed: Seed) -> Trial {
-        let trial = self.try_seeds(&best.draft, &[seed.into()], limit_events(best), |_| true);
+        let mut trial = self.try_seeds(&best.draft, &[seed.into()], limit_events(best), |_| true);
         let Some(case) = &trial.found else {
             return trial;
         };
@@ -855,11 +908,9 @@ impl<'a> Search<'a> {
         let converted = self.try_conversion(case, convert, MessageSelector::Position);
 
         // The conversion has repeated the run to record its injections.
-        Trial {
-            runs: trial.runs + converted.runs,
-            work: 2 * trial.work + converted.work,
-            found: converted.found,
-        }
+        trial.work *= 2;
+        trial.append(converted);
+        trial
     }
 
     /// After an interrupt, the search still needs a few runs to finish its scenario.
@@ -883,6 +934,7 @@ impl<'a> Search<'a> {
         let mut work = self.work;
         let mut tasks = 0;
         let mut found = None;
+        let mut misses = Vec::new();
         let Environment {
             threads,
             report_progress,
@@ -897,6 +949,7 @@ impl<'a> Search<'a> {
         let count_trial = |index, trial: Trial| {
             runs += trial.runs;
             work += trial.work;
+            misses.extend(trial.misses);
             tasks = index + 1;
             report_progress(Progress::Searching { runs, work, size });
             found = trial.found.map(|case| (index as usize, case));
@@ -913,9 +966,19 @@ impl<'a> Search<'a> {
 
         self.runs = runs;
         self.work = work;
+        self.misses.extend(misses);
         self.next_seed += tasks * seeds_per_task;
 
         found
+    }
+
+    /// Returns the work so far, or more if the time runs out faster than the work.
+    pub(super) fn measure_progress(&self) -> u64 {
+        let of_time = (self.environment.elapsed_share)() / SEARCH_SHARE;
+        let max_work = self.environment.max_work;
+        self.work
+            .max((of_time * max_work as f64) as u64)
+            .min(max_work)
     }
 
     pub(super) fn must_stop(&self, max_work: u64) -> bool {
@@ -930,9 +993,6 @@ impl<'a> Search<'a> {
     /// Each step of the search gets the same share of the time as of the work. After Ctrl-C, no
     /// time is left.
     fn is_out_of_time(&self, max_work: u64) -> bool {
-        /// The measurements for the report get the remaining time.
-        const SEARCH_SHARE: f64 = 0.85;
-
         let Environment {
             interrupt,
             elapsed_share,

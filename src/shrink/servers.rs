@@ -23,7 +23,6 @@ const FEW_FAULTS: u64 = 8;
 
 pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Case {
     let max_work = search.environment.max_work;
-    let share = |percent: u64| max_work / 100 * percent;
 
     let forbids_cuts = (best.scenario.servers()).is_some_and(|config| config.trial_cuts == Some(0));
     if best.seed.list_cuts().is_empty() && !forbids_cuts {
@@ -32,12 +31,16 @@ pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Cas
     search.follow_cuts(&best);
 
     if best.cut_at.is_some() {
-        let unused = list_unused_tables(search, &best);
-        best = find_short_story(search, &best, unused, share(60)).unwrap_or(best);
+        best = find_short_story(search, &best, max_work / 100 * 60).unwrap_or(best);
         search.follow_cuts(&best);
     }
 
     remove_unused_tables(search, &mut best);
+
+    // The stories of a cluster can take more than the shares of all removals.
+    let used = search.measure_progress();
+    let share = |percent: u64| used + (max_work - used) / 100 * percent;
+
     if best.size.faults > FEW_FAULTS {
         search.pass(&mut best, list_earlier_ends, 0, share(10));
     }
@@ -99,7 +102,7 @@ fn replace_last_crash(search: &mut Search<'_>, case: &Case) -> Option<Case> {
 }
 
 fn remove_unused_tables(search: &mut Search<'_>, best: &mut Case) {
-    let unused = list_unused_tables(search, best);
+    let unused = best.unused_tables.clone();
 
     if !unused.is_empty()
         && let Some(case) =
@@ -143,25 +146,14 @@ fn remove_unused_commands(search: &mut Search<'_>, best: &mut Case) {
     search.trials = trials;
 }
 
-/// Many drawn faults wait for a moment that never comes.
-fn list_unused_tables(search: &Search<'_>, case: &Case) -> Vec<usize> {
-    let tables = case.draft.list_fault_positions();
-    if tables.is_empty() {
-        return tables;
+fn list_fewer_faults(case: &Case) -> Vec<Edit> {
+    let mut edits = Vec::new();
+    for edit in list_removals(&case.draft) {
+        if !edits.contains(&edit) {
+            edits.push(edit);
+        }
     }
 
-    let log = search.record_injections(&case.scenario, &case.seed);
-    let is_unused =
-        |(index, _): &(u32, usize)| log.faults.iter().all(|fault| fault.index != *index);
-    (0..)
-        .zip(tables)
-        .filter(is_unused)
-        .map(|(_, table)| table)
-        .collect()
-}
-
-fn list_fewer_faults(case: &Case) -> Vec<Edit> {
-    let mut edits = list_removals(&case.draft);
     for fault in &case.random_faults {
         edits.push(Edit::Replace(fault.remove_from(&case.draft)));
     }

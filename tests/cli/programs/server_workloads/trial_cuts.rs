@@ -348,6 +348,46 @@ fn shrink_of_a_cluster_keeps_only_the_cut() {
     assert!(!text.contains("[[faults]]"), "{text}");
 }
 
+/// The failure needs a cut within a restart. Only the story of an absent host kills n2.
+#[test]
+#[ignore = "slow tier"]
+fn shrink_of_a_cluster_tries_one_absent_host() {
+    let servers = r#"
+        processes = ["sh start.sh"]
+        files."start.sh" = """
+            [ -e lock ] && exit 1
+            [ -e set.log ] && mkdir lock && sync lock && rmdir lock && sync .
+            exec {{ bin }} serve
+        """
+        verify_determinism = false
+    "#;
+    let faults = "[[faults]]\nkind = 'kill'\ntarget = 0\nevery = '150ms'\nfor = '1ms'\n\
+                 [[faults]]\nkind = 'pause'\ntarget = 1\nevery = '30ms'\nfor = '1ms'";
+    let folder = create_ready_store(3, servers, faults);
+
+    // The stores do not replicate, so one client must do.
+    let name_cut = |point| format!("test.toml --set clients.count=1 --seed 0+cut{point}");
+    let mut cuts = (1..60).step_by(3).map(name_cut);
+    let failing = cuts.find(|cut| folder.atropos(&format!("run {cut}")).code == Some(1));
+
+    let ended = folder.atropos(&format!("shrink {} --effort 20 --json", failing.unwrap()));
+    let report = parse_results(&ended.with(0));
+    assert_eq!(report["shrunk"]["faults"], 4, "{report:#}");
+
+    let path = report["file"].as_str().unwrap();
+    let text = folder.read(path);
+    assert_eq!(text.matches("[[faults]]").count(), 1, "{text}");
+    assert!(text.contains("target = [2]"), "{text}");
+
+    // The violated check has the name of the server's file.
+    for path in [
+        path.to_owned(),
+        path.replace("scenario.toml", "finding/scenario.toml"),
+    ] {
+        folder.atropos(&format!("run {path}")).with(0);
+    }
+}
+
 #[test]
 #[ignore = "slow tier"]
 fn shrink_keeps_the_complaint_of_a_server() {
