@@ -18,6 +18,7 @@ protocol! {
     bugs {
         commits_early: "The coordinator commits with the votes of a majority.",
     }
+    checks { AGREEMENT }
     simulation = |simulation, _| simulation.with_monitor(Agreement::new());
     explore = true;
 }

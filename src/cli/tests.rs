@@ -37,7 +37,7 @@ fn execute_command_with_runner(
     result
 }
 
-fn create_test_folder(name: &str) -> PathBuf {
+pub(super) fn create_test_folder(name: &str) -> PathBuf {
     let folder = std::env::temp_dir().join(format!("atropos-{}-{name}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
     std::fs::write(
@@ -73,12 +73,22 @@ fn execute_command_line(
     runner: RunFunction<'_>,
     interrupt: &Interrupt,
 ) -> Result<(ExitCode, String)> {
+    execute_with_protocols(words, &registry::specs(), models, runner, interrupt)
+}
+
+pub(super) fn execute_with_protocols(
+    words: &[&str],
+    protocols: &[ProtocolSpec],
+    models: &[NamedModel],
+    runner: RunFunction<'_>,
+    interrupt: &Interrupt,
+) -> Result<(ExitCode, String)> {
     let mut out = Vec::new();
     let mut err = Vec::new();
     let parsed = CommandLineArguments::parse_from(words.iter().copied());
     let mut session = CommandContext {
         results: None,
-        protocols: &registry::specs(),
+        protocols,
         mistakes: &[],
         models,
         runner,

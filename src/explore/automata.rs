@@ -102,6 +102,10 @@ impl Automata {
         self.parts.len() - 2
     }
 
+    pub(super) fn count_calls(&self) -> usize {
+        self.parts.iter().map(|part| part.calls.len()).sum()
+    }
+
     pub(super) fn name_actor(&self, part: usize) -> Address {
         match part.checked_sub(self.nodes) {
             Some(client) => ClientId(client as u32).into(),

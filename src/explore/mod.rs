@@ -35,7 +35,7 @@ use search::{Search, SearchEnd};
 
 use crate::base::Seed;
 use crate::engine::{OrderedStep, Uses};
-use crate::run::{Outcome, SystemRequest, Watcher};
+use crate::run::{Outcome, ProtocolMistake, SystemRequest, Watcher};
 use crate::scenario::Scenario;
 
 pub(crate) struct Exploration {
@@ -46,6 +46,8 @@ pub(crate) struct Exploration {
     pub(crate) has_evidence: bool,
     pub(crate) checks: Vec<&'static str>,
     pub(crate) omitted_checks: Vec<&'static str>,
+    /// Those in the declarations of the protocol. With an error among them, no state is visited.
+    pub(crate) mistakes: Vec<ProtocolMistake>,
     model: Model,
 }
 
@@ -69,7 +71,7 @@ impl Watcher for SystemRequest {
     }
 }
 
-/// Returns `None` if the protocol cannot be explored. `may_continue` is called between two batches.
+/// Returns `None` if the protocol cannot be explored. `may_continue` is called at least once for each batch.
 pub(crate) fn explore(
     runner: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
     scenario: &Scenario,
@@ -81,7 +83,7 @@ pub(crate) fn explore(
         may_crash: bounds.allows(Budget::Crashes),
         system: None,
     };
-    runner(scenario, scenario.seed, &mut request);
+    let mistakes = runner(scenario, scenario.seed, &mut request).mistakes;
 
     let mut system = request.system?;
     let checks = std::mem::take(&mut system.checks);
@@ -90,6 +92,7 @@ pub(crate) fn explore(
 
     let mut progress = Progress::default();
     let end = match model.start() {
+        _ if mistakes.iter().any(|mistake| mistake.is_error) => SearchEnd::Stopped,
         Ok(first) => {
             Search::new(&model, &first, threads).run(&mut model, &mut progress, may_continue)
         }
@@ -113,12 +116,13 @@ pub(crate) fn explore(
         has_evidence: model.automata.has_evidence,
         checks,
         omitted_checks,
+        mistakes,
         model,
     })
 }
 
 impl Exploration {
-    /// Call this function before any claim about the states without a violation.
+    /// Call this function before any claim about the states without a violation, such as that an order is shortest.
     pub(crate) fn audit_fingerprints(&self) -> Result<(), Mismatch> {
         audit::audit_fingerprints(&self.model.automata)
     }

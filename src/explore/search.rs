@@ -9,6 +9,8 @@ use crate::base::prefetch_memory;
 
 /// The successors of a batch should stay in the cache until its end.
 const MAX_BATCH: usize = 1 << 13;
+/// The gaps of one batch can need millions of calls, each of which stores a state.
+const CALLS_PER_QUESTION: usize = 1 << 12;
 /// For fewer states, the start of a thread costs more than it saves.
 const MIN_STATES_OF_THREAD: usize = 1 << 9;
 /// The rows of a larger part do not stay in the cache.
@@ -128,7 +130,10 @@ impl Search {
                     );
                 }
 
-                batch = self.fill_gaps(model);
+                let Some(waiting) = self.fill_gaps(model, &mut || may_continue(progress)) else {
+                    return SearchEnd::Stopped;
+                };
+                batch = waiting;
                 batch.extend(level.by_ref().take(MAX_BATCH - batch.len()));
             }
             progress.depth += 1;
@@ -187,12 +192,24 @@ impl Search {
         }
     }
 
-    /// Returns the states that have waited for them.
-    fn fill_gaps(&mut self, model: &mut Model) -> Vec<StateId> {
+    /// Returns the states that have waited for them, or `None` if the search must stop.
+    fn fill_gaps(
+        &mut self,
+        model: &mut Model,
+        may_continue: &mut dyn FnMut() -> bool,
+    ) -> Option<Vec<StateId>> {
         let mut waiting = Vec::new();
+        let mut next_question = model.automata.count_calls() + CALLS_PER_QUESTION;
+
         for worker in &mut self.workers {
             for gap in worker.gaps.drain(..) {
                 model.fill(gap);
+
+                let calls = model.automata.count_calls();
+                if calls >= next_question {
+                    next_question = calls + CALLS_PER_QUESTION;
+                    may_continue().then_some(())?;
+                }
             }
             waiting.append(&mut worker.waiting);
         }
@@ -208,7 +225,7 @@ impl Search {
                 }
             });
         }
-        waiting
+        Some(waiting)
     }
 
     /// The tables have all moves of the earlier levels, so each predecessor is found again.

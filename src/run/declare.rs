@@ -75,6 +75,7 @@ use crate::scenario::Scenario;
 /// | `bugs { name: "doc", }` | planted bugs | `config.bugs.name` |
 /// | `moments { NAME: "doc", }` | critical moments | `ctx.report_moment(&NAME, peer)` |
 /// | `invariants { function: "doc", }` | [invariants](crate::monitor::Invariants) | `ctx.observe(event)` |
+/// | `checks { CHECK, }` | the constants of the [checks](crate::base::keys::CheckSpec) of your own [`Monitor`](crate::monitor::Monitor) | `simulation.with_monitor(monitor)` |
 /// | `counters { function, }` | counters in the results, each a `fn(&mut u64, &Observation)` | `ctx.observe(event)` |
 /// | `commands { Name: "doc", }` | admin commands without arguments | `type Admin = Command;` |
 /// | `variations { setting: [value, …], }` | values that swarm testing tries in all editions, in place of the usual [draws](crate::settings!#draws): flags, whole numbers, words, or durations such as `"1500ms"` | |
@@ -111,6 +112,7 @@ macro_rules! protocol {
         $(bugs { $($bug:ident: $bug_doc:literal),+ $(,)? })?
         $(moments { $($MOMENT:ident: $moment_doc:literal),+ $(,)? })?
         $(invariants { $($invariant:ident: $invariant_doc:literal),+ $(,)? })?
+        $(checks { $($CHECK:path),+ $(,)? })?
         $(counters { $($counter:ident),+ $(,)? })?
         $(commands { $($Command:ident: $command_doc:literal),+ $(,)? })?
         $(variations { $($varied:ident: [$($value:literal),+ $(,)?]),+ $(,)? })?
@@ -154,6 +156,8 @@ macro_rules! protocol {
                 name: $crate::name_in_scenarios!("", $invariant),
                 doc: $invariant_doc,
             }),+)?];
+
+            const DECLARED_CHECKS: &[keys::CheckSpec] = &[$($($CHECK),+)?];
 
             const DECLARED_COMMANDS: &[keys::AdminCommand] = &[$($(keys::AdminCommand {
                 name: $crate::name_in_scenarios!("", $Command),
@@ -225,7 +229,7 @@ macro_rules! protocol {
             $crate::run::Protocol::new($name, doc, run_declared_protocol)
                 .with_keys(DECLARED_KEYS)
                 .with_bugs(DECLARED_BUGS)
-                .with_checks($crate::concat_slices![DECLARED_INVARIANTS, $crate::run::CHECKS])
+                .with_checks($crate::concat_slices![DECLARED_INVARIANTS, DECLARED_CHECKS, $crate::run::CHECKS])
                 .with_admin_commands(DECLARED_COMMANDS)
                 .with_variations($crate::protocol!(
                     @join keys::Variation::new("", &[]);
@@ -396,6 +400,7 @@ macro_rules! protocol {
     bugs { name: \"description\", }
     moments { NAME: \"description\", }
     invariants { function: \"description\", }
+    checks { CHECK, }
     counters { function, }
     commands { Name: \"description\", }
     variations { setting: [value, value], }

@@ -6,8 +6,8 @@ use std::ops::Deref;
 use super::health::Baseline;
 use super::transaction_accounts::classify_events;
 use super::{
-    Cause, Caveats, FaultOccurrence, LossAccount, MistakeKind, NodeFault, OutageAccount,
-    OutagePeriod, PartialOutages, ProgramReport, ProtocolMistake, ReachedState,
+    Cause, Caveats, FaultOccurrence, LossAccount, NodeFault, OutageAccount, OutagePeriod,
+    PartialOutages, ProgramReport, ProtocolMistake, ReachedState,
 };
 use crate::base::keys::CheckSpec;
 use crate::base::{Complaint, Digest, Fork, ForkedSeed, Seed, SimDuration, SimTime, pluralize};
@@ -291,10 +291,10 @@ impl Outcome {
     }
 
     pub(crate) fn is_check_declared(&self, check: &str) -> bool {
-        let is_undeclared = |mistake: &ProtocolMistake| {
-            mistake.kind == MistakeKind::UndeclaredCheck && mistake.name == check
-        };
-        !self.mistakes.iter().any(is_undeclared)
+        !self
+            .mistakes
+            .iter()
+            .any(|mistake| mistake.is_undeclared_check(check))
     }
 
     /// Lists the causes of all violations, in the order of the checks.

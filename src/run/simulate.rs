@@ -15,7 +15,7 @@ use super::judge::judge_run;
 use super::mistakes::check_admin_parser;
 use super::node_roles::NamedRole;
 use super::observer::RunObserver;
-use super::outcome::Outcome;
+use super::outcome::{CheckResult, Outcome};
 use super::panics::catch_panic_in_sweep;
 use super::parts::{self, ExploredMonitor, ExploredSystem};
 use super::program::ProgramReport;
@@ -24,7 +24,7 @@ use super::setup::RunSetup;
 use super::trace::Watcher;
 use crate::base::keys::{Key, Settings};
 use crate::base::{ClientId, NodeId, Seed, SimDuration, SimTime};
-use crate::check::{Model, ModelName, SelectedModel};
+use crate::check::{Model, ModelName, SelectedModel, Verdict};
 use crate::engine::{
     AddedSettings, EnvironmentConfig, NodeConfig, NodeStarter, World, select_config,
 };
@@ -396,7 +396,19 @@ impl<P: Process, C, M> Simulation<P, C, M> {
             request.system = self
                 .split
                 .map(|split| split(self, scenario, request.may_crash));
-            return Outcome::default();
+
+            // The registry compares these names with the declared ones.
+            let names = request.system.iter().flat_map(|system| &system.checks);
+            let checks = names.map(|&name| CheckResult {
+                name,
+                verdict: Verdict::Unknown,
+                detail: None,
+                at: None,
+            });
+            return Outcome {
+                checks: checks.collect(),
+                ..Outcome::default()
+            };
         }
 
         let Simulation {

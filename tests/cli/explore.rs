@@ -180,6 +180,21 @@ fn answer_is_unknown_without_a_success_or_at_a_limit() {
     }
 }
 
+/// Each state of a client has hundreds of transactions to start, so one batch would take a gigabyte.
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "slow tier"]
+fn memory_limit_holds_within_a_batch() {
+    let arguments = "two-phase-commit --requests 5 --keys 4 --set limits.memory_bytes=100000000";
+    let found = explore(&Folder::new("explore"), arguments, 3);
+
+    assert_eq!(found["reason"], "memory");
+    assert!(
+        found["peak_memory_bytes"].as_u64().unwrap() < 200_000_000,
+        "{found}"
+    );
+}
+
 #[test]
 fn keys_without_an_effect_are_named() {
     let folder = Folder::new("explore");

@@ -2,6 +2,8 @@
 
 mod report;
 mod scenario;
+#[cfg(test)]
+mod tests;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -102,6 +104,7 @@ pub(super) fn explore_scenario(
 
     let watch = Stopwatch::start();
     let (exploration, stop) = search(args, &world.scenario, watch, session)?;
+    warnings::report_mistakes(&exploration.mistakes)?;
 
     let mut counterexample = None;
     let mut saved = Ok(());
@@ -113,7 +116,9 @@ pub(super) fn explore_scenario(
         Ending::Violation { check, steps } => {
             let folder =
                 results_folder::prepare_results_folder(&args.out, &world.scenario, session);
-            let text = world.write_counterexample(check, steps);
+            let is_declared =
+                (exploration.mistakes.iter()).all(|one| !one.is_undeclared_check(check));
+            let text = world.write_counterexample(check, is_declared, steps);
 
             if let Some((detail, page)) = confirm(&world, check, &text, session)? {
                 let file = match save(&world, &folder.join(FOLDER), &text, page.as_deref()) {
@@ -130,11 +135,12 @@ pub(super) fn explore_scenario(
     }
 
     let is_cut_short = matches!(stop, Some(Stop::Interrupt | Stop::EndlessHandler(_)));
-    if counterexample.is_none() && !is_cut_short {
+    if !is_cut_short {
         let audit = catch_panic(|| exploration.audit_fingerprints());
-        audit
-            .map_err(|panic| explain_panic(&panic))?
-            .map_err(explain_mismatch)?;
+        if let Err(mismatch) = audit.map_err(|panic| explain_panic(&panic))? {
+            let file = counterexample.and_then(|found| found.file);
+            return Err(explain_mismatch(mismatch, file.as_deref()));
+        }
     }
 
     if counterexample.is_none() && !session.quiet {
@@ -321,11 +327,20 @@ fn explain_panic(panic: &CaughtPanic) -> CommandError {
     ))
 }
 
-fn explain_mismatch(Mismatch { actor, input }: Mismatch) -> CommandError {
+/// `counterexample` is the file of a violation that a run has confirmed.
+fn explain_mismatch(
+    Mismatch { actor, input }: Mismatch,
+    counterexample: Option<&Path>,
+) -> CommandError {
     let owner = actor.map_or("the monitor".to_owned(), |actor| actor.to_string());
 
-    CommandError::Input(format!(
+    let mut message = format!(
         "two states of {owner} have the same `Hash`, but react differently to {input}, so the search has missed states\n\
          help: derive `Hash` for each type within that state, and keep no state in a `static` or behind an `Rc` that copies share"
-    ))
+    );
+    if let Some(file) = counterexample.map(Path::display) {
+        message +=
+            &format!("\nnote: {file} has a real violation, but a shorter order may have one too");
+    }
+    CommandError::Input(message)
 }

@@ -100,7 +100,7 @@ impl SmallWorld {
 
         if !all.is_empty() {
             warnings::print_advice(
-                "an exploration has no admin commands, and only the faults of its bounds",
+                "an exploration has no admin commands, and only the faults of its bounds, such as `--crashes 1`",
             );
         }
         Ok(())
@@ -110,10 +110,16 @@ impl SmallWorld {
         read(text, &self.scenario.name, &[], protocols)
     }
 
-    pub(super) fn write_counterexample(&self, check: &str, steps: &[OrderedStep]) -> String {
+    /// `[expect]` can name only a check that the protocol declares.
+    pub(super) fn write_counterexample(
+        &self,
+        check: &str,
+        is_declared: bool,
+        steps: &[OrderedStep],
+    ) -> String {
         let mut draft = self.draft.clone();
         if check != LIMITS {
-            draft = draft.expect_violation(Some(check));
+            draft = draft.expect_violation(is_declared.then_some(check));
         }
 
         let length = pluralize(steps.len() as u64, "step", "steps");

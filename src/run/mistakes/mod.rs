@@ -77,6 +77,10 @@ pub enum MistakeKind {
 }
 
 impl ProtocolMistake {
+    pub(crate) fn is_undeclared_check(&self, check: &str) -> bool {
+        self.kind == MistakeKind::UndeclaredCheck && self.name == check
+    }
+
     /// `problem` completes a sentence that begins with the name of the protocol.
     fn new(protocol: &Protocol, kind: MistakeKind, name: &str, problem: &str) -> Self {
         ProtocolMistake {
