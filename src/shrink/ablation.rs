@@ -212,7 +212,7 @@ fn measure_preemption(search: &mut Search<'_>, shrunk: &Case) -> Option<bool> {
 }
 
 /// Returns the description of each fault of `shrunk`, and `draft` without this fault.
-fn list_variants(draft: &Draft, shrunk: &Case) -> Vec<(String, Draft)> {
+pub(super) fn list_variants(draft: &Draft, shrunk: &Case) -> Vec<(String, Draft)> {
     let mut variants = Vec::new();
     for index in draft
         .list_fault_positions()
@@ -260,7 +260,7 @@ fn estimate_events(case: &Case) -> u64 {
     events.saturating_add(case.events_of_extra_time)
 }
 
-fn has_time(search: &Search<'_>) -> bool {
+pub(super) fn has_time(search: &Search<'_>) -> bool {
     (search.environment.elapsed_share)() < 1.0 && !search.interrupt.is_interrupted()
 }
 

@@ -197,6 +197,10 @@ pub(crate) fn shrink(
     }
     warnings::remove_warnings(&mut search, &mut best, &draft);
 
+    if scenario.servers().is_some() && !environment.interrupt.is_interrupted() {
+        servers::remove_needless_faults(&mut search, &mut best);
+    }
+
     // Trial cuts find the right moment with any seed.
     if !environment.interrupt.is_interrupted() && best.seed.list_cuts().is_empty() {
         best = other_seeds::fail_with_other_seeds(&mut search, &best).unwrap_or(best);

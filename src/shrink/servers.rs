@@ -6,6 +6,7 @@
 //! A power cut must often hit a window of a millisecond, which each edit moves. So the last one
 //! becomes a trial cut, and each variant finds the window by its own trials.
 
+use super::ablation::{has_time, list_variants};
 use super::edits::{
     Edit, find_start, list_large_edits, list_removals, list_workload_edits, round_down, round_up,
 };
@@ -68,6 +69,35 @@ pub(super) fn find_smallest_case(search: &mut Search<'_>, mut best: Case) -> Cas
     remove_unused_tables(search, &mut best);
     remove_unused_commands(search, &mut best);
     best
+}
+
+/// Removes each fault that the report would call needless. So few runs fit into the search that it
+/// can end with such faults. The report then repeats none of the runs that follow the last removal.
+pub(super) fn remove_needless_faults(search: &mut Search<'_>, best: &mut Case) {
+    let mut has_removed = false;
+    let mut kept = 0;
+
+    while has_time(search)
+        && let Some((_, without)) = list_variants(&best.draft, best).get(kept)
+    {
+        let is_better = |case: &Case| {
+            case.size.faults <= best.size.faults
+                && case.warning_lines.len() <= best.warning_lines.len()
+        };
+
+        match search.reproduce(without, &best.seed).filter(is_better) {
+            Some(case) => {
+                search.follow_cuts(&case);
+                *best = case;
+                has_removed = true;
+            }
+            None => kept += 1,
+        }
+    }
+
+    if has_removed {
+        remove_unused_commands(search, best);
+    }
 }
 
 pub(super) fn occurs_at_one_moment(fault: &Settings) -> bool {

@@ -384,6 +384,29 @@ fn search_finds_an_answer_just_before_its_sync() {
         .with(1);
 }
 
+/// The least effort ends the search before it has removed all pauses.
+#[test]
+#[ignore = "slow tier"]
+fn shrink_keeps_no_fault_that_its_report_calls_needless() {
+    let pause = |at| {
+        describe_fault(
+            "pause",
+            &format!("target = 0; at = '{at}ms'; for = '100us'"),
+        )
+    };
+    let mut faults = Vec::from_iter((1..8).map(pause));
+    let crash = "target = 0; for = '1ms'; when = 'answers-unsynced'";
+    faults.insert(3, describe_fault("crash", crash));
+
+    let processes = "processes = ['{{ bin }} serve late-sync']\ntrial_cuts = 0";
+    let folder = create_ready_store(1, processes, &faults.concat());
+
+    let report = parse_results(&folder.atropos("shrink test.toml --effort 1 --json").with(0));
+    let tested = report["ablation"]["faults"].as_array().unwrap();
+    assert_eq!(tested.len(), 1, "{report}");
+    assert_eq!(tested[0]["needed"], true, "{report}");
+}
+
 #[test]
 #[ignore = "slow tier"]
 fn shrink_keeps_only_the_crash_at_its_moment() {
@@ -416,6 +439,7 @@ fn shrink_keeps_only_the_crash_at_its_moment() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn moments_follow_what_the_server_does() {
     for (moment, mode, script, occurs) in [
         ("answers-unsynced", "late-sync", "", true),
