@@ -74,6 +74,7 @@ fn failure_begins_with_the_violation_and_its_cause() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn equal_states_and_remarks_are_said_once() {
     let folder = Folder::new("brief-repetitions");
     let text = folder

@@ -34,6 +34,7 @@ fn assert_contains(text: &str, part: &str) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn snapshot_on_a_slow_link_causes_no_outage() {
     let (_, results) = run(&open_case("snapshot-floods-link"), "");
     assert_eq!(results["outages"]["longest_ms"], 0.0);
@@ -41,6 +42,7 @@ fn snapshot_on_a_slow_link_causes_no_outage() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn connections_resend_nothing_without_loss() {
     let folder = open_case("resends-without-loss");
     let [reordered, ordered] = ["", "--set network.fifo=true"].map(|flags| {

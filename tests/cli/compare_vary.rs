@@ -313,6 +313,7 @@ fn run_example(name: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn election_timeout_trades_elections_for_outage() {
     let series = run_example("election-timeout");
 

@@ -92,6 +92,7 @@ fn counterexample_is_a_scenario_that_fails_only_with_its_bug() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn counterexample_survives_a_folder_that_cannot_be_written_and_is_not_shrunk() {
     let folder = Folder::new("explore");
     let arguments = "raft --set bugs=raft/vote-not-persisted --requests 0 --timeouts 2 --crashes 1";
@@ -164,6 +165,7 @@ fn violation_of_the_history_is_found() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn answer_is_unknown_without_a_success_or_at_a_limit() {
     let folder = Folder::new("explore");
 

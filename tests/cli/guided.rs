@@ -52,6 +52,7 @@ impl Watcher for Digests {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn forked_run_repeats_its_parent_up_to_the_rare_state() {
     compare_forked_runs_with_parents(&["hunt/raft"]);
 }

@@ -250,6 +250,7 @@ fn exploration_names_a_panic_outside_the_handlers() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn run_names_the_endless_handler() {
     let folder = create_folder();
     let find = |mistake| {

@@ -437,6 +437,7 @@ fn parts_add_up_under_faults_in_all_protocols() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn parts_change_no_other_file_of_a_run() {
     let scenarios = [
         "swarm/raft-hell",

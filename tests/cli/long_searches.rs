@@ -67,6 +67,7 @@ fn find_kind(summary: &Value, name: &str) -> (u64, String) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn failed_start_is_the_result_of_its_seed() {
     let folder = create_race("", "true");
     let swept = folder.atropos("sweep test.toml --seeds 0..10").with(1);
@@ -99,6 +100,7 @@ fn failed_start_is_the_result_of_its_seed() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn rare_failed_start_of_a_client_is_unknown() {
     let folder = create_scenario("", "processes = ['sleep 100']", "");
     let client = format!(
@@ -146,6 +148,7 @@ fn rare_exit_at_the_start_of_a_program_is_a_violation() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn rare_failure_of_a_client_is_unknown() {
     let folder = create_scenario("", "processes = ['sleep 100']", "");
     let sweep = |condition: &str, failure: &str| {
@@ -521,6 +524,7 @@ fn create_server_of_many_files() -> Folder {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn merge_and_resume_notice_libraries_and_arguments() {
     let folder = create_server_of_many_files();
     let library_path = format!(

@@ -606,6 +606,7 @@ fn collect_fields(value: &Value, names: &mut Vec<String>) {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn completions_and_man_pages_cover_all_commands() {
     let folder = Folder::new("man");
     let page = run_ok(&folder, "man");
@@ -675,6 +676,7 @@ fn version_includes_the_digest_scheme() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn closed_stdout_pipe_is_not_an_error() {
     let folder = Folder::new("pipe");
     for arguments in [

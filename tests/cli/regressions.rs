@@ -134,6 +134,7 @@ fn sweep_runs_recorded_regression_seeds_first() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn failed_regression_seed_makes_sweep_and_merge_invalid() {
     let folder = Folder::new("regression-merge");
     folder.write("votes.toml", RARE);

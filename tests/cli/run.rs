@@ -459,6 +459,7 @@ fn each_kind_of_fault_is_printed_once() {
 /// A sweep prints the first failure of each kind with its replay command, and the number of
 /// failures.
 #[test]
+#[ignore = "slow tier"]
 fn sweep_groups_identical_failures() {
     let folder = Folder::new("alike");
     folder.write(
@@ -909,6 +910,7 @@ fn unwritable_result_files_are_reported() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn closed_output_pipe_does_not_change_exit_code() {
     let folder = Folder::new("pipe");
     folder.write("cut.toml", PARTITIONED);

@@ -477,6 +477,7 @@ fn sweep_interleaves_scenarios_and_reports_each() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn sweep_stops_at_max_failures_or_time_limit() {
     let folder = Folder::new("ends");
     folder.write("broken.toml", BROKEN);

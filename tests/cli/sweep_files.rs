@@ -368,6 +368,7 @@ fn sweep_keeps_ignoring_an_ignored_signal() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn incomplete_sweep_does_not_replace_further_seeds() {
     let folder = Folder::new("shorter");
     folder.write("stale.toml", STALE);
@@ -539,6 +540,7 @@ fn results_of_another_program_are_kept() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn finished_results_are_saved_if_stdout_is_closed() {
     let folder = Folder::new("closed");
     folder.write("calm.toml", CALM);

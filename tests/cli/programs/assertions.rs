@@ -110,6 +110,7 @@ fn report_says_that_it_omits_failures() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn crash_does_not_hide_a_buffered_failure() {
     let script = format!(
         "[ -e ran ] || {{ touch ran; sync; {} own-buffer false; }}; sleep 9",

@@ -97,6 +97,7 @@ fn run_does_not_depend_on_earlier_seeds_or_threads() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn client_with_a_state_outside_its_memory_starts_by_itself() {
     for (start, reason) in [
         ("os.system('true 2>/dev/null')", None),

@@ -151,6 +151,7 @@ fn two_leaders_of_one_term_are_a_violation() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn reading_a_scenario_starts_nothing() {
     let folder = Folder::new("inert");
     folder.write("node.py", "");
@@ -299,6 +300,7 @@ fn run_sweep_and_compare_agree_on_messages() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn compare_reports_the_measured_time_of_a_program() {
     let Some(folder) = create_folder() else {
         return;

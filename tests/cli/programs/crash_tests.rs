@@ -80,6 +80,7 @@ fn missing_sync_of_the_folder_is_named() {
 
 /// The promise comes before the sync, so the cut interrupts that.
 #[test]
+#[ignore = "slow tier"]
 fn loss_within_a_sync_names_that_sync() {
     const WITHIN: &str = "was in a sync that began";
     const MISSING: &str = "which lacked an `fsync`";

@@ -154,6 +154,7 @@ fn repetition_overrules_a_misleading_line_of_the_log() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn repetition_finds_the_lost_name_that_ends_a_server() {
     let script = format!(
         "if [ -e a ]; then grep -qs whole current || exit 1

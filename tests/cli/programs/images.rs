@@ -104,6 +104,7 @@ fn take_stock(folder: &Path) -> String {
 
 /// The oracle is Linux, with `chroot`.
 #[test]
+#[ignore = "slow tier"]
 fn random_calls_have_the_results_of_linux() {
     const LACKS_RIGHTS: i32 = 77;
 
@@ -490,6 +491,7 @@ fn nothing_leads_out_of_an_image() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn whole_root_is_under_the_model_of_crashes() {
     let folder = create_root();
     let test = |run: &str, check: &str, code| {

@@ -59,6 +59,7 @@ fn clocks_go_on_from_the_startup_into_the_run() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn prepared_files_are_durable_and_the_same_in_each_seed() {
     let servers = r#"
         prepare = [

@@ -132,6 +132,7 @@ fn calls_follow_their_man_pages() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn signals_and_segments_are_those_of_linux_also_in_a_static_executable() {
     let Some(folder) = open_cases() else { return };
 
@@ -236,6 +237,7 @@ fn compare_with_kernel(folder: &Folder, program: &str, arguments: &[&str]) -> St
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn inotify_has_the_events_of_the_real_kernel() {
     let Some(folder) = open_cases() else { return };
 
@@ -367,6 +369,7 @@ fn sparse_mapping_of_64_gib_ends() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn limits_of_the_real_machine_give_no_verdict() {
     let Some(folder) = open_cases() else { return };
     folder.write("hoard.py", "kept = b'x' * 300_000_000\nwhile True: pass");

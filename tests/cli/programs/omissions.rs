@@ -143,6 +143,7 @@ fn result_of_a_malformed_response_is_checked() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn response_without_a_result_makes_the_run_unknown() {
     let Some(folder) = create_folder() else {
         return;
@@ -243,6 +244,7 @@ fn numbers_of_a_program_are_no_texts() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn missing_flush_in_valid_runs_gets_one_warning() {
     let Some(folder) = create_folder() else {
         return;

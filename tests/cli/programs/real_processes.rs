@@ -63,6 +63,7 @@ pub(super) fn find_detail(ended: &Ended, check: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn nodes_start_at_different_times() {
     let node = "generator = random.Random(time.time_ns())
 def answer(request, body): return {'id': generator.getrandbits(60)}";
@@ -129,6 +130,7 @@ def answer(request, body):
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn msg_id_of_a_response_is_an_integer_or_absent() {
     for (id, code) in [("None", 1), ("'7'", 1), ("1.5", 1), ("-2**70", 0)] {
         let node =
@@ -293,6 +295,7 @@ fn exception_of_javascript_has_its_text_and_its_place() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn storm_names_the_type_that_multiplies() {
     let node = "def answer(request, body):
     if body['type'] == 'add':

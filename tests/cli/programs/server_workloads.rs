@@ -43,6 +43,7 @@ fn list_failures(workload: &str, flaws: &[&str]) -> Option<Vec<String>> {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn bank_finds_a_transfer_in_two_commits() {
     if let Some(kinds) = list_failures("bank", &["none", "two-commits"]) {
         assert_eq!(kinds, ["valid", "strict-serializable/wrong-total"]);
@@ -50,6 +51,7 @@ fn bank_finds_a_transfer_in_two_commits() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn queue_finds_lost_elements() {
     if let Some(kinds) = list_failures("total-queue", &["none", "no-sync"]) {
         assert_eq!(kinds, ["valid", "workload/lost"]);
@@ -57,6 +59,7 @@ fn queue_finds_lost_elements() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn watch_finds_skipped_and_replaced_events() {
     if let Some(kinds) = list_failures("watch", &["none", "only-latest", "no-sync"]) {
         let flawed = ["workload/skipped-event", "workload/inconsistent-revisions"];

@@ -584,6 +584,7 @@ fn mistakes_are_usage_errors_with_a_remedy() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn broken_client_is_never_a_violation() {
     const READY: &str = "read line; echo '{\"type\": \"init_ok\"}'; ";
     let cases = [

@@ -160,6 +160,7 @@ fn random_faults_keep_to_the_limits_of_each_service() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn search_finds_the_loss_of_one_service_and_spares_another() {
     let spared = format!("services.mail = {{ {IDLE}, spared = true }}");
     let lossy = "services.store.processes = ['{{ bin }} serve no-sync']";
@@ -211,6 +212,7 @@ fn killed_process_counts_as_a_host_that_is_down() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn trial_cut_spares_jobs_and_the_explanation_blames_the_store() {
     let proxy = "import socket, threading
 def copy(source, sink):

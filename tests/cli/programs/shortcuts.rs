@@ -98,6 +98,7 @@ print(hash(tuple(map(id, kept))), file=sys.stderr)";
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn loops_that_poll_take_fewer_turns_with_backoff() {
     let python = "import select
 def poll():

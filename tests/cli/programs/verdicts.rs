@@ -49,6 +49,7 @@ fn server_that_does_not_come_back_is_invalid_whatever_its_wrapper_does() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn server_whose_port_refuses_clients_to_the_end_is_not_valid() {
     let Some(folder) = open_cases() else { return };
     let dies = "$1 & sleep 1; kill -ABRT $!";
@@ -157,6 +158,7 @@ fn new_names_in_tmp_belong_to_the_host_until_it_crashes() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn failure_during_a_shutdown_gets_a_warning() {
     let Some(folder) = open_cases() else { return };
 
@@ -368,6 +370,7 @@ fn run_keeps_errors_and_log_files() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn usage_error_keeps_the_logs() {
     let Some(folder) = open_cases() else { return };
     write_scenario(&folder, "echo the cause; seq 200; exit 1", "");

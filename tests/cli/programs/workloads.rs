@@ -24,6 +24,7 @@ fn run_workload(folder: &Folder, workload: &str, nodes: u32) -> Ended {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn one_node_passes_and_two_strangers_fail() {
     let Some(folder) = create_folder() else {
         return;

@@ -42,6 +42,7 @@ fn name_result(results: &Value) -> &str {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn large_values_find_a_store_that_cuts_them() {
     let Some(folder) = create_folder() else {
         return;

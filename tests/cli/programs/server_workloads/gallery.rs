@@ -202,6 +202,7 @@ fn each_workload_has_a_row() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn bank_and_watch_find_a_store_that_loses_everything() {
     let cause = |workload, switch| run_switch(workload, switch, 0).1;
 

@@ -76,6 +76,7 @@ fn frequent_exit_hides_no_loss() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn exit_is_reported_long_before_the_last_trial() {
     let top = SHORT.replace("300ms", "1s");
     let folder = write_scenario("g-set", "exits-in-recovery", &top, "trial_cuts = 5000");
@@ -99,6 +100,7 @@ fn sweep_abandons_a_seed_whose_trials_lack_time() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn exit_after_a_plain_loss_is_reported_first() {
     let folder = create_gallery("g-set", "exits-in-recovery", 8);
 
@@ -193,6 +195,7 @@ fn second_cut_interrupts_the_recovery() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn second_cut_follows_the_writes_after_the_first() {
     for workload in ["g-set", "lin-kv"] {
         let results = run(&create_gallery(workload, "leaves-gap-in-recovery", 24), 1);
@@ -402,6 +405,7 @@ fn shrink_keeps_the_complaint_of_a_server() {
 }
 
 #[test]
+#[ignore = "slow tier"]
 fn cut_keeps_to_max_down() {
     for (max_down, crashes) in [(3, 3), (1, 1)] {
         let servers = "processes = ['{{ bin }} serve']\nverify_determinism = false";
