@@ -1,11 +1,13 @@
 //! Compares the lines that users' programs log, apart from their numbers.
 
+use std::collections::BTreeSet;
+
 use super::Digest;
 
 /// The lines with which a program has named its failure. Many bugs share the kind `exit`, and only
 /// these lines tell them apart. Each number is the hash of a form.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
-pub(crate) struct Complaint(Vec<u64>);
+pub(crate) struct Complaint(BTreeSet<u64>);
 
 impl<'a> FromIterator<&'a str> for Complaint {
     fn from_iter<I: IntoIterator<Item = &'a str>>(lines: I) -> Self {
@@ -15,12 +17,11 @@ impl<'a> FromIterator<&'a str> for Complaint {
 }
 
 impl Complaint {
-    /// The last lines are often the same for all failures, and a smaller run can lack the first ones.
+    /// A heading and the last lines are often the same for all failures, so one common line is no
+    /// evidence. But one of the runs can also name damage that the program has survived.
     pub(crate) fn is_like(&self, other: &Complaint) -> bool {
-        match self.0.first().zip(other.0.first()) {
-            Some((own, first)) => other.0.contains(own) || self.0.contains(first),
-            None => self == other,
-        }
+        let is_nested = self.0.is_subset(&other.0) || other.0.is_subset(&self.0);
+        is_nested && self.0.is_empty() == other.0.is_empty()
     }
 }
 
@@ -37,13 +38,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn complaints_are_alike_if_one_has_the_first_line_of_the_other() {
+    fn complaints_are_alike_if_one_has_all_lines_of_the_other() {
         let hole = Complaint::from_iter(["bad digest 7", "entry 4 follows 2", "exiting"]);
 
         for (lines, is_like) in [
             (&["bad digest 9"][..], true),
             (&["entry 9 follows 5", "exiting"], true),
+            (&["bad digest 1", "bad digest 2", "exiting"], true),
             (&["no snapshot", "exiting"], false),
+            (&["bad digest 7", "no snapshot", "exiting"], false),
             (&[], false),
         ] {
             let other = Complaint::from_iter(lines.iter().copied());

@@ -306,7 +306,7 @@ impl Monitor<Observation> for ProgramMonitor {
             }
             Observation::Failed(failure) => {
                 let message = self.describe_failure(node, failure);
-                let complaint = self.tails[node.index()].list_alarms().into_iter().collect();
+                let complaint = self.tails[node.index()].create_complaint();
 
                 let evidence = Evidence::new(failure.kind(), message)
                     .with_nodes([node])

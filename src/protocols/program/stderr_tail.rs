@@ -7,14 +7,17 @@
 use std::collections::VecDeque;
 
 use crate::base::long_text::escape_terminal_controls;
-use crate::base::{SimDuration, SimTime};
+use crate::base::{Complaint, SimDuration, SimTime, find_form};
 use crate::guest::{FileDamage, Mention, Severity};
 
 const FIRST_LINES: usize = 6;
 const LAST_LINES: usize = 8;
 const MAX_FRAMES: usize = 3;
 const MAX_CHARACTERS: usize = 200;
-const MAX_ALARMS: usize = 4;
+const MAX_ALARMS: usize = 32;
+const MAX_QUOTED_ALARMS: usize = 4;
+/// A line for each of many damaged files must leave room for the cause that follows.
+const MAX_ALARMS_OF_FORM: usize = 2;
 /// A program that has gone on for longer has survived the failure that it named.
 const MAX_AGE_OF_ALARM: SimDuration = SimDuration::from_secs(2);
 
@@ -56,8 +59,7 @@ impl Alarms {
 
         let is_alarm = severity == self.severity && severity > Severity::Normal;
         let is_text = self.awaits_text && at == self.time && !line.trim().is_empty();
-        let is_known = self.lines.iter().any(|known| known == line);
-        if (is_alarm || is_text) && !is_known && self.lines.len() < MAX_ALARMS {
+        if (is_alarm || is_text) && self.has_room_for(line) {
             self.lines.push(line.to_owned());
         }
 
@@ -65,6 +67,16 @@ impl Alarms {
         if is_alarm {
             self.time = at;
         }
+    }
+
+    fn has_room_for(&self, line: &str) -> bool {
+        if self.lines.len() == MAX_ALARMS || self.lines.iter().any(|known| known == line) {
+            return false;
+        }
+
+        let form = find_form(line);
+        let similar = self.lines.iter().filter(|known| find_form(known) == form);
+        similar.count() < MAX_ALARMS_OF_FORM
     }
 }
 
@@ -150,10 +162,18 @@ impl StderrTail {
         lines.filter_map(|line| damage.find_mention(line)).max()
     }
 
-    pub(super) fn list_alarms(&self) -> Vec<&str> {
+    pub(super) fn create_complaint(&self) -> Complaint {
+        self.find_recent_alarms().collect()
+    }
+
+    fn list_alarms(&self) -> Vec<&str> {
+        self.find_recent_alarms().take(MAX_QUOTED_ALARMS).collect()
+    }
+
+    fn find_recent_alarms(&self) -> impl Iterator<Item = &str> {
         let is_recent = self.time <= self.alarms.time + MAX_AGE_OF_ALARM;
-        let lines = self.alarms.lines.iter().filter(|_| is_recent);
-        lines.map(String::as_str).collect()
+        let lines = self.alarms.lines.iter().filter(move |_| is_recent);
+        lines.map(String::as_str)
     }
 
     fn list_lines(&self) -> Vec<&str> {
@@ -208,6 +228,10 @@ mod tests {
             ),
             ("0 panic a,5 error b,5 error b,6 error c", "error b,error c"),
             ("0 panic a,5 serving", ""),
+            (
+                "0 error 1,0 error 2,0 error 3,0 error 4,0 error of the cause",
+                "error 1,error 2,error of the cause",
+            ),
         ] {
             let mut tail = StderrTail::default();
             for line in lines.split(',') {
@@ -220,6 +244,21 @@ mod tests {
 
             assert_eq!(tail.list_alarms().join(","), expected);
         }
+    }
+
+    #[test]
+    fn complaint_has_a_cause_that_follows_the_quoted_lines() {
+        let complain = |lines: &str| {
+            let mut tail = StderrTail::default();
+            for line in lines.split(',') {
+                tail.push(SimTime::ZERO, &format!("error: {line}"));
+            }
+            tail.create_complaint()
+        };
+
+        let original = complain("a,b,c,cannot load,empty log");
+        assert!(original.is_like(&complain("b,cannot load,empty log")));
+        assert!(!original.is_like(&complain("a,b,c,cannot load,old epoch")));
     }
 
     #[test]

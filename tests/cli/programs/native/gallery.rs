@@ -111,7 +111,7 @@ fn serve_connection(mut stream: &TcpStream, server: &Mutex<Server>) -> io::Resul
 }
 
 fn fail(reason: &str) {
-    eprintln!("ERROR: {reason}");
+    eprintln!("ERROR: cannot recover\nERROR: {reason}");
     std::process::exit(1);
 }
 
