@@ -16,6 +16,7 @@ const FATAL_WORDS: [&str; 8] = [
     "panicked",
 ];
 const ERROR_WORDS: [&str; 6] = ["bad", "cannot", "failed", "failure", "invalid", "unable"];
+const ERROR_PHRASES: [&str; 3] = ["can't", "couldn't", "could not"];
 /// As in `ValueError` and `IOException`.
 const ERROR_ENDINGS: [&str; 2] = ["error", "exception"];
 /// A shorter name occurs in a line by chance.
@@ -70,7 +71,11 @@ impl Severity {
         }
 
         let line = line.to_ascii_lowercase();
-        split_words(&line).map(rank).max().unwrap_or_default()
+        let has_phrase = ERROR_PHRASES.iter().any(|phrase| line.contains(phrase));
+        let of_phrases = has_phrase.then_some(Severity::Error);
+
+        let ranks = split_words(&line).map(rank).chain(of_phrases);
+        ranks.max().unwrap_or_default()
     }
 }
 
@@ -125,6 +130,8 @@ mod tests {
             ),
             ("[ERROR] mysqld got signal 6", Severity::Error),
             ("java.io.IOException: closed", Severity::Error),
+            ("F> can't initialize storage", Severity::Error),
+            ("Could not open the log", Severity::Error),
             ("assertions are enabled, 0 errors", Severity::Normal),
         ] {
             assert_eq!(Severity::of_line(line), severity, "{line}");
