@@ -258,7 +258,8 @@ pub(crate) fn slice_run(
 
         for &slice in slices {
             let continues = |end| {
-                waits >= 5 || slice[0] <= end + max_pause || !has_answer(&everything, end, slice[0])
+                let is_silent = limits.blind_time == 0 && !has_answer(&everything, end, slice[0]);
+                waits >= 5 || slice[0] <= end + max_pause || is_silent
             };
             match groups
                 .last_mut()
