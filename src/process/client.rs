@@ -102,7 +102,9 @@ pub trait Client<P: Process> {
 
     /// If false, the answer of an exploration assumes what the client has read and drawn.
     #[doc(hidden)]
-    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = false;
+    fn uses_clock_and_chance_only_to_wait(&self) -> bool {
+        false
+    }
 
     /// Precedes the start if an exploration or `[pinned_order]` chooses the operations.
     #[doc(hidden)]
@@ -127,6 +129,9 @@ pub trait Client<P: Process> {
         SimDuration::ZERO
     }
 }
+
+/// Programs may use `dyn Client`. This stops compiling if an item of the trait forbids that.
+fn _accept_dyn_client<P: Process>(_: &dyn Client<P>) {}
 
 /// Gives a client access to the network, timers, random numbers and the history.
 pub type ClientContext<'a, P> = dyn ClientHost<P> + 'a;

@@ -180,7 +180,9 @@ impl<P: Process, S: Service<P>> Client<P> for ServiceClient<S> {
         self.longest_detour
     }
 
-    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = true;
+    fn uses_clock_and_chance_only_to_wait(&self) -> bool {
+        true
+    }
 
     fn await_orders(&mut self) {
         self.setup.awaits_orders = true;

@@ -159,7 +159,9 @@ impl<P: Process<Request = Request, Response = Response>> Client<P> for CommitCli
         }
     }
 
-    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = true;
+    fn uses_clock_and_chance_only_to_wait(&self) -> bool {
+        true
+    }
 
     fn await_orders(&mut self) {
         Client::<P>::await_orders(&mut self.client);

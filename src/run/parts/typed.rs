@@ -251,7 +251,7 @@ impl<P: Process + 'static, C: Client<P> + Clone + Hash + 'static> Part for Clien
         }
 
         host.reaction.uses.clock = host.has_read_clock.get();
-        if C::USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT {
+        if self.client.uses_clock_and_chance_only_to_wait() {
             host.reaction.uses = Default::default();
         }
         host.reaction

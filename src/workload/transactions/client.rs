@@ -203,7 +203,9 @@ impl<P: Process, S: TransactionService<P>> Client<P> for TransactionClient<S> {
         }
     }
 
-    const USES_CLOCK_AND_CHANCE_ONLY_TO_WAIT: bool = true;
+    fn uses_clock_and_chance_only_to_wait(&self) -> bool {
+        true
+    }
 
     fn await_orders(&mut self) {
         self.awaits_orders = true;
