@@ -123,18 +123,16 @@ impl ServerRecovery<'_> {
             return None;
         } else if is_after_cut || workload.has_final_reads() || workload.reads_all_keys_at_end() {
             if self.clients.finally_read.is_empty() {
-                self.is_recovery_due().then_some("no read has succeeded")?
+                (self.is_recovery_due()).then(|| "no read has succeeded".to_owned())?
             } else {
-                // After an error of its disk, a server that only reads protects its data.
-                let is_due = self.have_faults_ended() && !self.has_excuse();
-                (is_due && self.clients.lacks_write).then_some("no write has succeeded")?
+                self.find_missing_write()?
             }
         } else {
             let periods = self.outcome.unanswered_periods.iter();
             let mut ongoing = periods.filter(|period| period.is_ongoing);
             let is_due = ongoing
                 .any(|period| self.is_long_wait(period.start, period.start + period.duration));
-            is_due.then_some("the cluster has not served again")?
+            is_due.then(|| "the cluster has not served again".to_owned())?
         };
 
         let mut text = format!("{lack} within `ready_timeout` after the last fault");
@@ -145,6 +143,21 @@ impl ServerRecovery<'_> {
         let asked = || self.scenario.list_asked_nodes().first().copied();
         let node = self.servers.first_restart.or_else(asked);
         Some((NO_RECOVERY, node.unwrap_or_default(), text))
+    }
+
+    fn find_missing_write(&self) -> Option<String> {
+        // After an error of its disk, a server that only reads protects its data.
+        if !self.have_faults_ended() || self.has_excuse() {
+            return None;
+        }
+        if self.clients.lacks_write {
+            return Some("no write has succeeded".to_owned());
+        }
+
+        let request = self.clients.refused_change?;
+        Some(format!(
+            "no `{request}` has changed a key from before the restart"
+        ))
     }
 
     fn find_unhealthy_host(&self) -> Option<(&'static str, NodeId, String)> {

@@ -3,6 +3,7 @@
 
 mod after_cut;
 mod features;
+mod old_key;
 mod recovery;
 
 use std::cell::RefCell;
@@ -109,7 +110,10 @@ pub(in crate::real) struct MaelstromClient {
     starts_at_answer: Option<u64>,
     /// True once a read has shown that the servers answer after the faults.
     has_probed: bool,
-    has_tried_owed_write: bool,
+    /// Counts the attempts to write a new key after the faults.
+    owed_writes: u32,
+    /// Counts the attempts to change an old key after the final reads.
+    failed_changes: u32,
     /// True once an operation has succeeded.
     was_served: bool,
 }
@@ -144,6 +148,8 @@ enum Phase {
     LastWrite,
     /// The client has read, and waits for the results of the others.
     Comparison,
+    /// The client has read, and tries whether the servers change a key from before their restart.
+    OldKey,
 }
 
 impl ClientPool {
@@ -192,11 +198,8 @@ impl ClientPool {
             Stage::Stopped => false,
             Stage::Over => true,
             _ => {
-                let awaits_health = self
-                    .servers
-                    .as_ref()
-                    .is_some_and(ServerRecovery::awaits_health);
-                self.clients > 0 && self.finished_clients == self.clients && !awaits_health
+                let is_open = self.servers.as_ref().is_some_and(ServerRecovery::is_open);
+                self.clients > 0 && self.finished_clients == self.clients && !is_open
             }
         }
     }
@@ -356,6 +359,7 @@ impl Client<ProgramNode> for MaelstromClient {
             Phase::LastWrite => self.finish_after_owed_write(ctx),
             Phase::Recovery => self.start_final_reads(ctx),
             Phase::Comparison => self.await_second_round(ctx),
+            Phase::OldKey => self.change_old_key(ctx),
             Phase::FinalReads => self.invoke(Operation::Poll, ctx),
         }
     }
@@ -377,7 +381,8 @@ impl MaelstromClient {
             has_stream: false,
             starts_at_answer: None,
             has_probed: false,
-            has_tried_owed_write: false,
+            owed_writes: 0,
+            failed_changes: 0,
             was_served: false,
         }
     }
@@ -646,6 +651,7 @@ impl MaelstromClient {
         if kind == Kind::Ok {
             self.was_served = true;
             pool.generator.learn_value(operation, &value);
+            pool.generator.learn_change(operation);
             if matches!(operation, Operation::FinalRead | Operation::FinalScan) {
                 pool.compare_final_read(&value);
             }
@@ -675,6 +681,9 @@ impl MaelstromClient {
                     _ => FINAL_READ_PAUSE,
                 };
                 ctx.set_timer(NEXT_OPERATION, pause);
+            }
+            _ if self.phase == Phase::OldKey => {
+                self.end_change(pending.request, kind == Kind::Ok, ctx);
             }
             _ if self.phase == Phase::Convergence => self.end_probe(kind == Kind::Ok, ctx),
             _ if !self.last_operations.is_empty() => {

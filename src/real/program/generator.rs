@@ -269,6 +269,10 @@ pub(super) struct Generator {
     pub(super) watchers: Vec<Watcher>,
     /// If false, `lin-kv` has the few values of Maelstrom, and a concurrent write can excuse a stale read.
     pub(super) has_unique_values: bool,
+    /// The first key that clients have written with success.
+    old_key: Option<i64>,
+    /// True once a `cas` or a `delete` has succeeded.
+    has_second_change: bool,
 }
 
 #[derive(Clone, Default)]
@@ -300,6 +304,8 @@ impl Generator {
             next_key: count.into(),
             watchers: vec![Watcher::default(); clients as usize],
             has_unique_values: false,
+            old_key: None,
+            has_second_change: false,
         }
     }
 
@@ -400,6 +406,55 @@ impl Generator {
                 }
             }
         })
+    }
+
+    pub(super) fn has_old_key(&self) -> bool {
+        self.old_key.is_some()
+    }
+
+    /// Returns a write of the old key, and then a `cas` or a `delete` if the servers have shown one.
+    pub(super) fn list_changes_of_old_key(&mut self) -> Vec<Operation> {
+        let Some(key) = self.old_key else {
+            return Vec::new();
+        };
+
+        // No earlier write of the key has these values.
+        let highest = i64::from(self.config.writes_per_key.max(OPERATIONS_PER_REGISTER));
+        let [value, to] = [(); 2].map(|()| highest + 1 + self.take_element());
+        let write_in_transaction = |f| {
+            let value = Some(value);
+            Operation::Transaction(vec![Step { f, key, value }])
+        };
+
+        let mut changes = match self.config.workload {
+            MaelstromWorkload::TxnListAppend => return vec![write_in_transaction("append")],
+            MaelstromWorkload::TxnRwRegister => return vec![write_in_transaction("w")],
+            MaelstromWorkload::Map => vec![Operation::Store { key, value }, Operation::Delete(key)],
+            _ => {
+                let from = value;
+                vec![
+                    Operation::Write { key, value },
+                    Operation::Cas { key, from, to },
+                ]
+            }
+        };
+        changes.truncate(1 + usize::from(self.has_second_change));
+        changes
+    }
+
+    /// `operation` has succeeded.
+    pub(super) fn learn_change(&mut self, operation: &Operation) {
+        let key = match operation {
+            Operation::Write { key, .. } | Operation::Store { key, .. } => Some(*key),
+            Operation::Transaction(steps) => {
+                let write = steps.iter().find(|step| step.value.is_some());
+                write.map(|step| step.key)
+            }
+            _ => None,
+        };
+
+        self.old_key = self.old_key.or(key);
+        self.has_second_change |= matches!(operation, Operation::Cas { .. } | Operation::Delete(_));
     }
 
     /// Returns what `reader` asks in the end, in a workload without final reads. The result is

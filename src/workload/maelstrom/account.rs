@@ -25,6 +25,8 @@ pub(crate) struct ClientAccount {
     pub(crate) has_written: Option<bool>,
     /// True if servers that have accepted writes accept none within `ready_timeout` after the faults.
     pub(crate) lacks_write: bool,
+    /// The type of request with which clients have failed to change a key from before a restart.
+    pub(crate) refused_change: Option<&'static str>,
     /// Results that no correct node returns, and that the history has no form for.
     pub(crate) garbage: Option<OmittedResponses>,
     /// Responses from which a client could take no result.

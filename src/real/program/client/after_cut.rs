@@ -1,6 +1,7 @@
 //! What the clients of real servers do after a trial cut: they give up their operations, write a little,
 //! and read all keys.
 
+use super::old_key::OldKey;
 use super::recovery::{Agreement, WriteEvidence};
 use super::{
     ClientPool, Context, FINAL_READ_PAUSE, MaelstromClient, NEXT_OPERATION, Phase, TIMEOUT,
@@ -127,9 +128,11 @@ impl ClientPool {
         servers.deadline = now + timeout;
         servers.waiting.clear();
         servers.writes = WriteEvidence::Outdated;
+        servers.old_key = OldKey::Untouched;
 
         self.account.finally_read.clear();
         self.account.lacks_write = false;
+        self.account.refused_change = None;
         self.account.unread_host = None;
         self.generator.watchers.fill(Watcher::default());
         deadline
@@ -200,7 +203,8 @@ impl MaelstromClient {
         self.has_stream = false;
         self.starts_at_answer = None;
         self.has_probed = false;
-        self.has_tried_owed_write = false;
+        self.owed_writes = 0;
+        self.failed_changes = 0;
         self.last_operations.clear();
 
         ctx.set_timer(NEXT_OPERATION, SimDuration::ZERO);
@@ -272,6 +276,9 @@ impl MaelstromClient {
             pool.account.unread_host.get_or_insert(node);
         }
         pool.finished_clients += 1;
+        drop(pool);
+
         self.last_operations.clear();
+        self.change_old_key(ctx);
     }
 }

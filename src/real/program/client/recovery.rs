@@ -4,14 +4,17 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
+use super::old_key::OldKey;
 use super::{ClientPool, Context, FINAL_READ_PAUSE, MaelstromClient, NEXT_OPERATION, Phase};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::history::Value;
 use crate::real::program::generator::Operation;
 use crate::workload::MaelstromWorkload;
 
-/// The interval at which a client looks whether it must read once more.
-const COMPARISON_PAUSE: SimDuration = SimDuration::from_ms(100);
+/// The interval at which a client looks whether the others have made their final reads.
+pub(super) const COMPARISON_PAUSE: SimDuration = SimDuration::from_ms(100);
+/// A connection from before a restart, or the client of another host, can spoil a first attempt.
+pub(super) const MIN_WRITE_ATTEMPTS: u32 = 2;
 
 /// What the clients know about the recovery of real servers.
 #[derive(Default)]
@@ -33,6 +36,8 @@ pub(in crate::real) struct ServerRecovery {
     /// The hosts whose command `health` has yet to succeed after the faults.
     pub(in crate::real) unhealthy: BTreeSet<NodeId>,
     pub(super) writes: WriteEvidence,
+    pub(super) starts_at_first_write: Option<u64>,
+    pub(super) old_key: OldKey,
 }
 
 /// Shows whether the servers still accept writes.
@@ -58,9 +63,16 @@ pub(super) struct Agreement {
 }
 
 impl ServerRecovery {
-    /// Without one of its peers, a correct service may be unhealthy.
-    pub(super) fn awaits_health(&self) -> bool {
-        self.stopped.is_subset(&self.removed) && !self.unhealthy.is_subset(&self.removed)
+    /// True if the run must go on after the final reads.
+    pub(super) fn is_open(&self) -> bool {
+        // Without one of its peers, a correct service may be unhealthy.
+        let awaits_health =
+            self.stopped.is_subset(&self.removed) && !self.unhealthy.is_subset(&self.removed);
+        awaits_health || self.old_key == OldKey::Due
+    }
+
+    pub(super) fn has_all_hosts(&self) -> bool {
+        self.stopped.is_empty() && self.removed.is_empty()
     }
 
     /// Without one of its hosts, a correct cluster may refuse writes.
@@ -69,7 +81,7 @@ impl ServerRecovery {
             WriteEvidence::At(starts) => starts != self.starts,
             other => other == WriteEvidence::Outdated,
         };
-        is_outdated && self.stopped.is_empty() && self.removed.is_empty()
+        is_outdated && self.has_all_hosts()
     }
 }
 
@@ -132,6 +144,10 @@ impl ClientPool {
         let Some(servers) = &mut self.servers else {
             return;
         };
+        if has_succeeded {
+            servers.starts_at_first_write.get_or_insert(servers.starts);
+        }
+
         servers.writes = match (has_succeeded, servers.writes) {
             (true, _) if is_of_workload => WriteEvidence::At(servers.starts),
             (true, _) => WriteEvidence::Final,
@@ -177,7 +193,7 @@ impl MaelstromClient {
 
         let operation = match must_probe {
             true => Some(pool.generator.create_probe(own)),
-            false if pool.is_reading && !self.has_tried_owed_write => None,
+            false if pool.is_reading && self.owed_writes == 0 => None,
             false => self.create_owed_write(&mut pool, ctx),
         };
 
@@ -207,13 +223,13 @@ impl MaelstromClient {
         if !servers.owes_write() || !pool.is_reader(ctx.id()) {
             return None;
         }
-        if self.has_tried_owed_write && ctx.now() >= servers.deadline {
+        if self.owed_writes >= MIN_WRITE_ATTEMPTS && ctx.now() >= servers.deadline {
             pool.account.lacks_write = true;
             return None;
         }
 
         let write = pool.generator.create_write_after_faults();
-        self.has_tried_owed_write |= write.is_some();
+        self.owed_writes += u32::from(write.is_some());
         write
     }
 
@@ -223,10 +239,12 @@ impl MaelstromClient {
         let write = self.create_owed_write(&mut shared.borrow_mut(), ctx);
 
         self.phase = Phase::LastWrite;
-        match write {
-            Some(write) => self.invoke(write, ctx),
-            None => shared.borrow_mut().finished_clients += 1,
+        if let Some(write) = write {
+            return self.invoke(write, ctx);
         }
+
+        shared.borrow_mut().finished_clients += 1;
+        self.change_old_key(ctx);
     }
 
     /// One client of each host reads all keys.
@@ -259,26 +277,37 @@ impl MaelstromClient {
     pub(super) fn end_final_reads(&mut self, ctx: &mut Context) {
         let mut pool = self.pool.borrow_mut();
         pool.finished_clients += 1;
-        if pool.agreement.is_second_round {
-            return;
-        }
+        let may_read_again = pool.compares_final_reads() && !pool.agreement.is_second_round;
 
-        if pool.finished_clients == pool.clients && pool.agreement.has_difference {
+        if may_read_again && pool.finished_clients == pool.clients && pool.agreement.has_difference
+        {
             pool.agreement.is_second_round = true;
             pool.finished_clients = pool.count_idle_clients();
             pool.account.finally_read.clear();
         }
 
-        if !pool.is_complete() && pool.compares_final_reads() {
+        if may_read_again && pool.finished_clients < pool.clients {
             self.phase = Phase::Comparison;
             ctx.set_timer(NEXT_OPERATION, COMPARISON_PAUSE);
+        } else {
+            drop(pool);
+            self.change_old_key(ctx);
         }
     }
 
     pub(super) fn await_second_round(&mut self, ctx: &mut Context) {
-        if self.pool.borrow().agreement.is_second_round {
+        let pool = self.pool.borrow();
+        let (reads_again, have_all_read) = (
+            pool.agreement.is_second_round,
+            pool.finished_clients == pool.clients,
+        );
+        drop(pool);
+
+        if reads_again {
             self.final_reads = 0;
             self.start_final_reads(ctx);
+        } else if have_all_read {
+            self.change_old_key(ctx);
         } else {
             ctx.set_timer(NEXT_OPERATION, COMPARISON_PAUSE);
         }

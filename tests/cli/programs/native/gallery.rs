@@ -59,6 +59,8 @@ struct Server {
     log: Vec<Entry>,
     is_read_only: bool,
     aborts_writes: bool,
+    /// The number of entries from before the start.
+    recovered: usize,
     has_hidden: bool,
     /// The number of the request, and the value.
     hidden: Option<(u64, i64)>,
@@ -192,6 +194,7 @@ impl Server {
             is_read_only: switch == "read-only-after-restart" && !text.is_empty(),
             aborts_writes: switch == "aborts"
                 || (switch == "aborts-after-restart" && !text.is_empty()),
+            recovered: text.lines().count(),
             has_hidden: false,
             hidden: None,
             requests: 0,
@@ -211,6 +214,21 @@ impl Server {
         self.has_hidden = true;
         self.hidden = Some((self.requests, list_numbers(find_field(request, "value"))[0]));
         true
+    }
+
+    /// Both switches act only after a restart, and accept writes of new keys.
+    fn refuses_change(&self, kind: &str, request: &str) -> bool {
+        let is_old = |key| list_changes(&self.log[..self.recovered], key).next().is_some();
+
+        match (self.switch.as_str(), kind) {
+            ("freezes-old-keys", "write") => is_old(list_numbers(find_field(request, "key"))[0]),
+            ("freezes-old-keys", "txn") => request.split('[').any(|step| {
+                let numbers = list_numbers(step.split(']').next().unwrap());
+                step.starts_with('"') && numbers.len() == 2 && is_old(numbers[0])
+            }),
+            ("only-writes-after-restart", "cas" | "delete") => self.recovered > 0,
+            _ => false,
+        }
     }
 
     fn syncs_late(&self) -> bool {
@@ -241,6 +259,7 @@ impl Server {
         let (field, result) = match kind {
             "txn" if self.aborts_writes && request.contains("append") => return ABORT.to_owned(),
             "cas" if self.switch == "never-matches" => return OTHER_VALUE.to_owned(),
+            _ if self.refuses_change(kind, request) => return REFUSAL.to_owned(),
             _ if self.is_read_only && kind != "read" => return REFUSAL.to_owned(),
             "echo" if self.switch == "invents" => ("echo", r#""invented""#.to_owned()),
             "echo" => ("echo", find_field(request, "echo").to_owned()),

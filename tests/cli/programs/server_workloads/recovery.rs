@@ -90,6 +90,32 @@ fn server_must_accept_writes_again() {
 }
 
 #[test]
+fn server_must_change_a_key_that_it_has_recovered() {
+    let cases = [
+        ("lin-kv", "freezes-old-keys", "write"),
+        ("map", "freezes-old-keys", "write"),
+        ("txn-list-append", "freezes-old-keys", "txn"),
+        ("txn-rw-register", "freezes-old-keys", "txn"),
+        ("lin-kv", "only-writes-after-restart", "cas"),
+        ("map", "only-writes-after-restart", "delete"),
+    ];
+    let top = "duration = '1s'\nclients = { count = 2, think = '20ms' }";
+    let kill = format!("{top}\nfaults = [{{ kind = 'kill', target = 0, at = '999ms' }}]");
+
+    for (workload, switch, request) in cases {
+        for (top, servers) in [(kill.as_str(), ""), (top, "trial_cuts = 4")] {
+            let servers = format!("{servers}\nready_timeout = '5s'");
+            run(&write_scenario(workload, "", top, &servers), 0);
+
+            let broken = write_scenario(workload, switch, top, &servers);
+            let text = broken.atropos("run test.toml").with(1).unwrapped();
+            let lack = format!("no `{request}` has changed a key from before the restart");
+            assert!(text.contains(&lack), "{text}");
+        }
+    }
+}
+
+#[test]
 fn conflict_is_no_evidence_of_a_write() {
     let aborts = write_late_kill("txn-list-append", "aborts-after-restart");
     assert_eq!(find_failure(&aborts), "requests/no-recovery");
