@@ -74,8 +74,16 @@ pub(super) struct Sentence {
     pub(super) number: Option<usize>,
     pub(super) text: String,
     pub(super) subject: Option<Subject>,
-    /// True if the sentence only describes the situation, so that a short report can omit it.
-    pub(super) is_background: bool,
+    pub(super) weight: Weight,
+}
+
+/// Decides what a short report omits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Weight {
+    /// The sentence only describes the situation.
+    Background,
+    Usual,
+    Essential,
 }
 
 #[derive(Clone, Copy)]
@@ -367,16 +375,21 @@ impl<'a> Explanation<'a> {
             number: None,
             text,
             subject,
-            is_background: false,
+            weight: Weight::Usual,
         });
     }
 
     /// Marks the sentences from the index `first` on, unless they have the cause.
     pub(super) fn mark_as_background(&mut self, first: usize) {
         if !self.has_focus(first..self.sentences.len()) {
-            for sentence in &mut self.sentences[first..] {
-                sentence.is_background = true;
-            }
+            self.weigh(first, Weight::Background);
+        }
+    }
+
+    /// Gives `weight` to the sentences from the index `first` on.
+    pub(super) fn weigh(&mut self, first: usize, weight: Weight) {
+        for sentence in &mut self.sentences[first..] {
+            sentence.weight = weight;
         }
     }
 
@@ -939,6 +952,7 @@ impl<'a> Explanation<'a> {
         let operations = &self.operations.list;
         self.add_claim(check);
 
+        let first = self.sentences.len();
         let mut since = recording.period.start;
         if check.name == LIVENESS {
             let is_unanswered = |index: &usize| operations[*index].outcome == Completion::Info;
@@ -962,13 +976,12 @@ impl<'a> Explanation<'a> {
             }
         }
 
-        let first = self.sentences.len();
         let mut silent = Vec::new();
         for lane in 0..recording.nodes.min(MAX_NODES) {
             self.explain_final_state_of_node(lane, since, &mut silent);
         }
 
-        // The message of the check has the state of each node.
+        // The message of the check has the wait, and the state of each node.
         if check.name == LIVENESS && !recording.has_servers {
             self.mark_as_background(first);
         }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::effects::{EffectKind, Handler};
-use super::explanation::{Explanation, Subject, format_time, quote};
+use super::explanation::{Explanation, Subject, Weight, format_time, quote};
 use super::provenance::Rank;
 use super::recording::{Delivery, Recording, Step};
 use super::states::{LAST_APPLIED, Part};
@@ -71,7 +71,9 @@ impl Explanation<'_> {
         self.list_running_handlers(since, first_step);
         self.mark_as_background(first);
 
+        let first = self.sentences.len();
         self.list_stopped_timers(first_step);
+        self.weigh(first, Weight::Essential);
     }
 
     /// Follows the work that the check has named, or else the oldest work that outlasted the faults.

@@ -180,6 +180,7 @@ impl Explanation<'_> {
             }
         }
 
+        let first = self.sentences.len();
         match omitted {
             0 => {}
             1 => self.add(1, "1 less important step is omitted.".to_owned(), None),
@@ -189,6 +190,7 @@ impl Explanation<'_> {
                 None,
             ),
         }
+        self.mark_as_background(first);
     }
 
     fn describe_finding(&self, step: usize, effects: &str) -> String {

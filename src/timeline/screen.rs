@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use super::explanation::{Explanation, Sentence, Subject};
+use super::explanation::{Explanation, Sentence, Subject, Weight};
 use crate::report::wrap::wrap_text;
-use crate::run::{CheckResult, LIVENESS, Outcome};
+use crate::run::{CheckResult, Outcome};
 
 /// The marks of omissions and the rest of a report take about 25 further lines.
 const MAX_LINES: usize = 20;
@@ -27,12 +27,13 @@ impl Explanation<'_> {
             return;
         }
         for (height, sentence) in heights.iter_mut().zip(&self.sentences) {
-            *height *= usize::from(!sentence.is_background);
+            *height *= usize::from(sentence.weight != Weight::Background);
         }
 
-        // The steps of a server are its damages, and those of a stall were each chosen as a cause.
-        let is_stall = |check: &CheckResult| check.at.is_none() || check.name == LIVENESS;
-        let keeps_steps = self.recording.has_servers || outcome.violation().is_some_and(is_stall);
+        // The steps of a server are its damages, and those of a final state were each chosen as a cause.
+        let is_of_final_state = |check: &CheckResult| check.at.is_none();
+        let keeps_steps =
+            self.recording.has_servers || outcome.violation().is_some_and(is_of_final_state);
 
         while heights.iter().sum::<usize>() > MAX_LINES
             && let Some(omitted) = self.choose_omission(&heights, keeps_steps)
@@ -49,7 +50,7 @@ impl Explanation<'_> {
             if height > 0 {
                 self.sentences.push(sentence);
             } else if sentence.depth == 1
-                && !sentence.is_background
+                && sentence.weight != Weight::Background
                 && !std::mem::replace(&mut has_mark, true)
             {
                 self.add(1, OMISSION.to_owned(), None);
@@ -114,7 +115,7 @@ impl Explanation<'_> {
 
         let sentence = &self.sentences[index];
         match sentence.subject {
-            _ if sentence.number.is_some() => false,
+            _ if sentence.number.is_some() || sentence.weight == Weight::Essential => false,
             Some(Subject::Step(_) | Subject::Fault(_)) if keeps_steps => false,
             Some(Subject::Step(step)) => cause.is_none_or(|at| steps[at].lane != steps[step].lane),
             Some(Subject::Fault(fault)) => self.blamed_fault != Some(fault),

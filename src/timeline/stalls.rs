@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::explanation::{Explanation, Subject, describe_role, format_time};
+use super::explanation::{Explanation, Subject, Weight, describe_role, format_time};
 use super::provenance::{Provenance, Rank};
 use super::recording::RolePeriod;
 use super::topic::Topic;
@@ -53,9 +53,12 @@ impl Explanation<'_> {
         let last_success = listed.iter().map(|(_, success)| *success).min()?;
         let heading = format!("The last progress before {}:", format_time(limit));
         self.add(0, heading, None);
+
+        let first = self.sentences.len();
         for (scope, success) in listed {
             self.describe_progress(scope, success);
         }
+        self.weigh(first, Weight::Essential);
 
         let since = last_success.map_or(self.recording.period.start, |step| {
             self.recording.steps[step].time

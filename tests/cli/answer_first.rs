@@ -102,6 +102,7 @@ fn silent_nodes_are_explained_by_their_last_timers() {
         text.contains("no timer of their node fired:\n    At 9.583546s, n2 handled the timer"),
         "{text}"
     );
+    assert!(text.lines().count() <= 52, "{text}");
 }
 
 #[test]
