@@ -75,6 +75,7 @@ fn describe_run(outcome: &Outcome, expected: Option<bool>, form: Form) -> String
 
     let notes = [
         (is_valid && outcome.has_only_writes).then(|| "no read was judged".to_owned()),
+        (is_valid && outcome.has_only_reads).then(|| "no write was judged".to_owned()),
         lacks_liveness.then(|| "liveness was not judged".to_owned()),
         describe_ongoing_outage(&figures),
         summarize_partial_outages(|_| Some(&figures)).filter(|_| names_outages),

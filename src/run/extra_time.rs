@@ -214,7 +214,7 @@ impl<'a> ExtraTime<'a> {
             service.has_served_reads_and_writes() && (0..service.is_served.len()).all(is_done);
 
         if elapsed > liveness.bound()
-            && let verdict @ (LivenessVerdict::Stalled(_) | LivenessVerdict::Inconclusive(_)) =
+            && let verdict @ (LivenessVerdict::Stalled(_) | LivenessVerdict::Excused(_)) =
                 liveness.check_liveness(now, &state)
         {
             // The retries of a whole run may still fill the log. The default bound does not include
@@ -253,7 +253,7 @@ impl<'a> ExtraTime<'a> {
         if elapsed >= MAX_INCONCLUSIVE
             && let Some(why) = excuse
         {
-            return Some(LivenessVerdict::Inconclusive(why));
+            return Some(LivenessVerdict::Excused(why));
         }
 
         // The wait for a write can begin as late as the first response, so it can end after twice

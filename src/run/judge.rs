@@ -91,10 +91,7 @@ pub(super) fn judge_run(
     if recovery.needs_extra_time && setup.allows_extra_time && judge.ending == RunEnd::Duration {
         judge.check_liveness_in_extra_time(&mut outcome);
         sort_check_of_extra_time(scenario, &mut outcome.checks, invariant_count);
-    } else if recovery.needs_extra_time
-        && scenario.liveness.within.is_some()
-        && !scenario.liveness.has_preset_limit
-    {
+    } else if recovery.needs_extra_time && scenario.liveness.has_own_limit() {
         let open = (outcome.not_judged).extract_if(.., |check| check.name == LIVENESS);
         outcome.checks.extend(open.map(CheckResult::insist));
     }

@@ -79,6 +79,8 @@ pub(super) enum LivenessVerdict {
     Undecided(String),
     /// The cluster need not answer, for the given reason.
     Inconclusive(String),
+    /// Clients have waited too long, but the given reason can explain that in a correct cluster.
+    Excused(String),
     /// The cluster should answer, but the check could not see whether it does.
     Unfinished(String),
 }
@@ -480,7 +482,7 @@ impl LivenessChecker {
             .clone()
             .or_else(|| self.explain_backlog());
         match excuse {
-            Some(why) => LivenessVerdict::Inconclusive(why),
+            Some(why) => LivenessVerdict::Excused(why),
             None => LivenessVerdict::Stalled(stall),
         }
     }
@@ -1185,7 +1187,7 @@ mod tests {
         expect_stall(check(MAX_BACKLOG + 1, false));
         assert!(matches!(
             check(MAX_BACKLOG + 1, true),
-            LivenessVerdict::Inconclusive(_)
+            LivenessVerdict::Excused(_)
         ));
     }
 

@@ -101,7 +101,13 @@ impl<'a> Cluster<'a> {
                 results.judged.push(check);
                 results.causes.push(cause);
             }
-            LivenessVerdict::Undecided(why) | LivenessVerdict::Inconclusive(why) => {
+            LivenessVerdict::Excused(why) if self.scenario.liveness.has_own_limit() => {
+                let verdict = LivenessVerdict::Unfinished(why);
+                self.report_liveness(verdict, liveness, last_write, results);
+            }
+            LivenessVerdict::Undecided(why)
+            | LivenessVerdict::Inconclusive(why)
+            | LivenessVerdict::Excused(why) => {
                 let why = format!("{why}; {last_write}");
                 results
                     .not_judged

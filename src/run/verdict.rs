@@ -9,6 +9,7 @@ use crate::base::pluralize;
 use crate::check::ledger::{Ledger, LedgerItem, Status};
 use crate::check::{ConsistencyPromise, Verdict};
 use crate::faults::{Coverage, TrialAccount};
+use crate::history::Kind;
 use crate::scenario::Scenario;
 
 /// Gives `outcome` its verdict. All its checks must have reported.
@@ -19,6 +20,20 @@ pub(super) fn conclude_run(scenario: &Scenario, outcome: &mut Outcome) {
     }
 
     ledger.report(LedgerItem::Operations, weigh_operations(outcome));
+
+    // The check of requests weighs the writes of programs.
+    if outcome.program.is_none() && scenario.clients.clients > 0 && outcome.operations.ok > 0 {
+        let [has_tried, has_written] = [Kind::Invoke, Kind::Ok].map(|kind| {
+            let (workload, mut events) = (scenario.workload(), outcome.history.events.iter());
+            events.any(|event| event.kind == kind && !workload.is_read(&event.f, &event.value))
+        });
+
+        outcome.has_only_reads = !has_tried;
+        if has_tried && !has_written {
+            let status = Status::not_judged("no write has succeeded");
+            ledger.report(LedgerItem::Operations, status);
+        }
+    }
     outcome.settle(&ledger);
 }
 

@@ -187,6 +187,13 @@ pub struct Liveness {
     pub healing: Option<Healing>,
 }
 
+impl Liveness {
+    /// True if the scenario itself asks for responses within a time.
+    pub(crate) fn has_own_limit(&self) -> bool {
+        self.within.is_some() && !self.has_preset_limit
+    }
+}
+
 /// The keys of `[check]` that swarm testing turns on, except for real code.
 const CHECKS_OF_SEARCH: [&str; 3] = ["restart", "health", "rules"];
 

@@ -473,6 +473,32 @@ fn overload_does_not_violate_liveness() {
     }
 }
 
+#[test]
+fn overload_leaves_the_limit_of_the_scenario_unproven() {
+    let text =
+        "duration = '20s'\nnode.service_time = '1ms'\nclients = { count = 8, rate = 600.0 }\n";
+    assert_eq!(run(text, 1).verdict, Verdict::Valid);
+
+    let with_limit = run(&format!("{text}liveness.within = '5s'"), 1);
+    assert_eq!(with_limit.verdict, Verdict::Unknown);
+}
+
+#[test]
+fn reads_alone_are_no_evidence_if_each_write_fails() {
+    let text = |at: &str| {
+        format!(
+            "duration = '5s'\nraft.reads = 'stale'\ncheck.levels = ['read-your-writes']\n\
+             clients = {{ timeout = '200ms', serving_nodes_only = false }}\n\
+             faults = [{{ kind = 'crash', target = [0, 1], at = '{at}' }}]\nnodes = 3"
+        )
+    };
+    assert_eq!(run(&text("3s"), 1).verdict, Verdict::Valid);
+
+    let outcome = run(&text("1ms"), 1);
+    assert!(outcome.operations.ok > 0);
+    assert_eq!(outcome.verdict, Verdict::Unknown);
+}
+
 /// Replicas may differ if a fault occurred shortly before the end of the run. This does not violate
 /// convergence.
 #[test]

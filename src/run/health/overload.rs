@@ -34,6 +34,11 @@ pub(in crate::run) fn excuse_overload(
             .not_judged
             .push(CheckResult::not_judged(check.name, &why));
     }
+    if phase.scenario.liveness.has_own_limit() {
+        let open = (outcome.not_judged).extract_if(.., |check| check.name == LIVENESS);
+        outcome.checks.extend(open.map(CheckResult::insist));
+    }
+
     outcome.late_failure = None;
     Some(why)
 }
