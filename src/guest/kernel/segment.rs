@@ -191,6 +191,11 @@ impl Segment {
         find_host(self.to.host.into())
     }
 
+    /// Returns the port of the sender if that accepts a connection.
+    pub(crate) fn find_accepting_port(&self) -> Option<u16> {
+        matches!(self.body, Body::SynAck { .. }).then_some(self.from.port)
+    }
+
     /// The result is the same for both directions.
     pub(crate) fn combine_ports(&self) -> u32 {
         let (one, other) = (u32::from(self.from.port), u32::from(self.to.port));

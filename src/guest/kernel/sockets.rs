@@ -65,8 +65,8 @@ pub(super) struct SocketChanges {
 }
 
 pub(crate) enum SocketEvent {
-    /// With an address such as `0.0.0.0:80`.
-    Listens(String),
+    /// With an address such as `0.0.0.0:80`, and its port.
+    Listens(String, u16),
     /// The process that has listened for clients on this port has ended, and its program goes on.
     Abandons(u16),
     /// What a trace should show beside the segments.
@@ -587,8 +587,9 @@ impl Sockets {
             backlog: wanted,
         };
 
-        let address = name_address(socket.bound.unwrap_or_default());
-        self.events.push(SocketEvent::Listens(address));
+        let bound = socket.bound.unwrap_or_default();
+        let event = SocketEvent::Listens(name_address(bound), bound.port);
+        self.events.push(event);
         Ok(())
     }
 

@@ -466,7 +466,7 @@ impl ServerClient {
             }
             HostEvent::Output(..)
             | HostEvent::Disk(_)
-            | HostEvent::Listens(_)
+            | HostEvent::Listens(..)
             | HostEvent::Abandons(_)
             | HostEvent::Serves(_)
             | HostEvent::Forks(_)

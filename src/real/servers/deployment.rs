@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use super::assertions::{doubt_unread_output, read_assertions};
 use super::cuts::{Cuts, PendingStop};
+use super::ports::Ports;
 use super::tasks::Tasks;
 use crate::base::{Address, Digest, NodeId, Probability, SimDuration, SimTime};
 use crate::guest::{
@@ -105,6 +106,7 @@ pub(super) struct Deployment {
     /// The latest report of a client, with its term.
     pub(super) leader: Cell<Option<(NodeId, u64)>>,
     last_term: Cell<u64>,
+    pub(super) ports: RefCell<Ports>,
 
     pub(super) pool: Rc<RefCell<ClientPool>>,
     pub(super) cuts: RefCell<Cuts>,
@@ -140,7 +142,6 @@ pub(super) struct Machine {
     /// What the kernel still delivers after the last kill.
     pub(super) last_segments: Vec<Segment>,
 
-    pub(super) has_listened: bool,
     /// The forms of the lines that name a failure, but that its first start has survived.
     pub(super) harmless_lines: BTreeSet<String>,
 
@@ -200,6 +201,7 @@ impl Deployment {
             sdk_probes: RefCell::default(),
             leader: Cell::new(None),
             last_term: Cell::new(0),
+            ports: RefCell::default(),
             pool,
             cuts: RefCell::default(),
             transcript: Rc::default(),
@@ -367,6 +369,12 @@ impl Deployment {
 
         if self.phase.get() == Phase::Startup {
             self.in_transit.borrow_mut().push((sender, segment.clone()));
+        }
+
+        if let (Some(node), Some(port)) = (sender.as_node(), segment.find_accepting_port())
+            && is_client(receiver)
+        {
+            self.ports.borrow_mut().add_client(node, port);
         }
 
         let mut counts = self.segments.get();

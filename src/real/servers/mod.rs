@@ -27,6 +27,7 @@ mod crash_test;
 mod cuts;
 mod deployment;
 mod node;
+mod ports;
 mod protocol;
 mod tasks;
 mod templates;

@@ -191,7 +191,7 @@ impl Process for ServerNode {
             None => node.boot(boot, &mut machine, ctx),
         }
         let now = node.read_time(&machine, ctx).steady;
-        if !is_first_start && machine.has_listened {
+        if !is_first_start && deployment.ports.borrow().has_listened(node.id) {
             deployment.access_recovery().starting.insert(node.id);
         }
         drop(machine);
@@ -615,13 +615,14 @@ impl ServerNode {
             HostEvent::Serves(index) | HostEvent::Forks(index) if self.is_task(index) => {}
             HostEvent::Forks(_) => ctx.report_moment(&FORKS, None),
             HostEvent::Serves(index) => self.find_conduct(index, machine).is_server = true,
-            HostEvent::Listens(address) => {
+            HostEvent::Listens(address, port) => {
                 log(format!("a process listens on {address}"), ctx);
                 self.report_step_of_recovery(ctx);
 
-                machine.has_listened = true;
-                let now = ctx.inspect_machine().simulated_time;
-                (self.deployment.pool.borrow_mut()).follow_listener(self.id, now);
+                if (self.deployment.ports.borrow_mut()).add_listener(self.id, port) {
+                    let now = ctx.inspect_machine().simulated_time;
+                    (self.deployment.pool.borrow_mut()).follow_listener(self.id, now);
+                }
             }
             HostEvent::Abandons(port) => {
                 machine.may_have_stopped = self.may_stop || self.config.restart_after.is_some();

@@ -12,6 +12,7 @@ use crate::process::{Context, HostStop};
 use crate::real::program::client::WorkloadProgress;
 use crate::real::servers::deployment::{Conduct, Deployment, Machine, Phase};
 use crate::real::servers::node::{ServerNode, log};
+use crate::real::servers::ports::Ports;
 
 /// The answers that are on their way at a cut arrive within this time.
 pub(in crate::real::servers) const DOWNTIME: SimDuration = SimDuration::from_secs(1);
@@ -41,6 +42,7 @@ pub(in crate::real::servers) struct ClusterCopy {
     /// `None` for a host that has never started.
     pub(super) hosts: Vec<Option<HostCopy>>,
     removed: BTreeSet<NodeId>,
+    ports: Ports,
     pub(super) progress: WorkloadProgress,
     /// In a crash test, the number of printed lines.
     pub(super) lines: usize,
@@ -51,7 +53,6 @@ pub(super) struct HostCopy {
     installed: BTreeMap<&'static str, String>,
     conduct: BTreeMap<String, Conduct>,
     is_damaged: bool,
-    has_listened: bool,
 }
 
 /// The disk that a host gets at its next start. Until then, the host does nothing.
@@ -117,6 +118,7 @@ impl Deployment {
         self.start_of_run
             .set(copy.at.since(SimTime::ZERO) + DOWNTIME);
         self.access_recovery().removed.clone_from(&copy.removed);
+        self.ports.replace(copy.ports.clone());
         self.pool
             .borrow_mut()
             .restore_progress(past.progress.clone(), &past.history);
@@ -138,7 +140,6 @@ impl Deployment {
             machine.installed.clone_from(&host.installed);
             machine.conduct.clone_from(&host.conduct);
             machine.has_older_damage = host.is_damaged;
-            machine.has_listened = host.has_listened;
             machine.pending_stop = Some(PendingStop {
                 disk: Rc::clone(&host.disk),
                 stop: self.conditions.select_stop(node, copy.node, stop),
@@ -163,7 +164,6 @@ impl Deployment {
                 installed: machine.installed.clone(),
                 conduct: machine.conduct.clone(),
                 is_damaged: machine.is_damaged(),
-                has_listened: machine.has_listened,
             })
         };
 
@@ -173,6 +173,7 @@ impl Deployment {
             at,
             hosts: Vec::from_iter(self.machines.iter().map(|one| copy_host(&one.borrow()))),
             removed,
+            ports: self.ports.borrow().clone(),
             progress: self.pool.borrow().copy_progress(),
             lines: self.transcript.borrow().count_lines(),
         }

@@ -137,6 +137,14 @@ fn fail(reason: &str) {
 
 impl Server {
     fn recover(workload: &str, switch: &str) -> io::Result<Self> {
+        // This is correct too.
+        if switch == "listens-to-peers-first" {
+            std::mem::forget(TcpListener::bind(("0.0.0.0", PORT + 1))?);
+            if std::fs::exists("log")? {
+                sleep(Duration::from_secs(12));
+            }
+        }
+
         let mut file = (File::options().create(true).read(true).append(true)).open("log")?;
         let mut text = String::new();
         file.read_to_string(&mut text)?;
@@ -218,7 +226,11 @@ impl Server {
 
     /// Both switches act only after a restart, and accept writes of new keys.
     fn refuses_change(&self, kind: &str, request: &str) -> bool {
-        let is_old = |key| list_changes(&self.log[..self.recovered], key).next().is_some();
+        let is_old = |key| {
+            list_changes(&self.log[..self.recovered], key)
+                .next()
+                .is_some()
+        };
 
         match (self.switch.as_str(), kind) {
             ("freezes-old-keys", "write") => is_old(list_numbers(find_field(request, "key"))[0]),

@@ -287,6 +287,30 @@ fn final_reads_wait_for_a_host_although_its_client_fails_over() {
 }
 
 #[test]
+fn final_reads_wait_for_the_port_of_the_clients() {
+    let folder = Folder::new("recovery");
+    folder.write(
+        "client.sh",
+        format!(
+            "#!/bin/bash\nuntil : <>/dev/tcp/10.1.0.2/7000; do sleep 0.1; done\nexec {}",
+            *GALLERY
+        ),
+    );
+    folder.write(
+        "test.toml",
+        format!(
+            "protocol = 'servers'\nnodes = 2\n{SHORT}\n{}\n[servers]\nbin = '{}'\nclient = 'client.sh'\n\
+             workload = 'g-set'\nrecovery = '1s'\n\
+             processes = ['{{{{ bin }}}} serve g-set listens-to-peers-first']",
+            KILL.replace("target = 0", "target = 1"),
+            *GALLERY,
+        ),
+    );
+
+    assert!(run(&folder, 0)["sim_seconds"].as_f64() > Some(13.0));
+}
+
+#[test]
 fn process_that_never_starts_is_quoted() {
     let servers = "ready_timeout = '3s'\n[servers.services.db]\nprocesses = ['sh {{ bin }}']\n\
                    health = 'false'\nrestart_after = '1s'";
