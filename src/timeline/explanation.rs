@@ -632,6 +632,7 @@ impl<'a> Explanation<'a> {
                 ),
                 None,
             );
+            self.mark_as_background(self.sentences.len() - 1);
         }
 
         for &index in &unanswered[unanswered.len().saturating_sub(MAX_REQUESTS)..] {
@@ -981,8 +982,8 @@ impl<'a> Explanation<'a> {
             self.explain_final_state_of_node(lane, since, &mut silent);
         }
 
-        // The message of the check has the wait, and the state of each node.
-        if check.name == LIVENESS && !recording.has_servers {
+        // The message of the check has the wait, and the state of the nodes that matter.
+        if [LIVENESS, CONVERGENCE.name].contains(&check.name) && !recording.has_servers {
             self.mark_as_background(first);
         }
         self.name_silent_nodes(&silent, since);

@@ -1,5 +1,6 @@
 //! Shortens an explanation, so that the report of a failure fits on one screen.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::explanation::{Explanation, Sentence, Subject, Weight};
@@ -8,13 +9,15 @@ use crate::run::{CheckResult, Outcome};
 
 /// The marks of omissions and the rest of a report take about 25 further lines.
 const MAX_LINES: usize = 20;
+/// Above this height, even the steps that may belong to the cause give way.
+const MAX_LINES_OF_CAUSE: usize = 26;
 /// A shorter text would not repay the line that says so.
 const MIN_SAVED_LINES: usize = 4;
 const OMISSION: &str = "…";
 
 impl Explanation<'_> {
-    /// Omits the background, and then the earliest items of the longest lists. Statements and quoted
-    /// output stay, and so does the cause. `width` is that of the terminal.
+    /// Omits the background, then the earliest items of the longest lists, and then the longest sentences.
+    /// The operations, the likeliest cause and the output of servers stay. `width` is that of the terminal.
     pub(super) fn fit_to_screen(&mut self, width: usize, outcome: &Outcome) {
         let measure = |sentence: &Sentence| {
             let line = format!("{}{}", "  ".repeat(sentence.depth + 1), sentence.text);
@@ -40,13 +43,22 @@ impl Explanation<'_> {
         {
             heights[omitted].fill(0);
         }
+        while heights.iter().sum::<usize>() > MAX_LINES_OF_CAUSE
+            && !self.recording.has_servers
+            && let Some(omitted) = self.choose_longest_sentence(&heights)
+        {
+            heights[omitted].fill(0);
+        }
         if whole - heights.iter().sum::<usize>() < MIN_SAVED_LINES {
             return;
         }
 
+        // A list without its heading needs no mark.
         let mut has_mark = false;
         for (sentence, height) in std::mem::take(&mut self.sentences).into_iter().zip(heights) {
-            has_mark &= sentence.depth > 0;
+            if sentence.depth == 0 {
+                has_mark = height == 0;
+            }
             if height > 0 {
                 self.sentences.push(sentence);
             } else if sentence.depth == 1
@@ -89,6 +101,49 @@ impl Explanation<'_> {
             .map(|(_, item)| item)
     }
 
+    /// Returns a detail, or an item with its details. The last item of a list goes last, with its heading.
+    fn choose_longest_sentence(&self, heights: &[usize]) -> Option<Range<usize>> {
+        let mut choices = Vec::new();
+
+        for list in self.split_at_depth(0, 0..self.sentences.len()) {
+            let mut items = self.split_at_depth(1, list.clone());
+            items.retain(|item| heights[item.start] > 0);
+            let details = self.split_at_depth(2, list.clone());
+
+            let last = items.pop();
+            let parts = details.into_iter().chain(items.iter().cloned());
+            choices.extend(parts.map(|part| (true, part.start, part)));
+
+            let is_fault = |item: &Range<usize>| {
+                matches!(self.sentences[item.start].subject, Some(Subject::Fault(_)))
+            };
+            if let Some(last) = last.filter(|last| !is_fault(last)) {
+                let is_alone = items.is_empty() && self.sentences[list.start].number.is_none();
+                choices.push((false, last.start, if is_alone { list } else { last }));
+            }
+        }
+
+        choices.retain(|(_, index, range)| {
+            let Sentence {
+                number,
+                weight,
+                subject,
+                ..
+            } = &self.sentences[*index];
+            let is_blamed =
+                matches!(subject, Some(Subject::Fault(fault)) if self.blamed_fault == Some(*fault));
+            let must_stay = number.is_some() || *weight == Weight::Essential || is_blamed;
+            heights[*index] > 0 && !must_stay && !self.has_focus(range.clone())
+        });
+
+        let rank =
+            |(is_early, index, _): &(bool, usize, _)| (*is_early, heights[*index], Reverse(*index));
+        choices
+            .into_iter()
+            .max_by_key(rank)
+            .map(|(.., range)| range)
+    }
+
     /// Returns each sentence of `depth` within `range`, together with its details.
     fn split_at_depth(&self, depth: usize, range: Range<usize>) -> Vec<Range<usize>> {
         let find_end = |start: usize| {
@@ -116,7 +171,8 @@ impl Explanation<'_> {
         let sentence = &self.sentences[index];
         match sentence.subject {
             _ if sentence.number.is_some() || sentence.weight == Weight::Essential => false,
-            Some(Subject::Step(_) | Subject::Fault(_)) if keeps_steps => false,
+            Some(Subject::Step(_)) if keeps_steps => false,
+            Some(Subject::Fault(_)) if self.recording.has_servers => false,
             Some(Subject::Step(step)) => cause.is_none_or(|at| steps[at].lane != steps[step].lane),
             Some(Subject::Fault(fault)) => self.blamed_fault != Some(fault),
             Some(Subject::Message(_)) => true,

@@ -106,6 +106,23 @@ fn silent_nodes_are_explained_by_their_last_timers() {
 }
 
 #[test]
+fn long_explanations_keep_to_a_screen() {
+    let folder = Folder::new("brief-explanations");
+
+    for bug in [
+        "two-phase-commit/abandons-transactions",
+        "two-phase-commit/votes-before-logging",
+        "epaxos/pre-accepts-tentatively",
+        "raft/lease-ignores-drift",
+    ] {
+        let text = folder.atropos(&format!("run bugs/{bug}")).with(1).out;
+        let (_, rest) = text.split_once("\nexplanation\n").unwrap();
+        let lines = rest.lines().take_while(|line| !line.is_empty());
+        assert!(lines.count() <= 33, "{text}");
+    }
+}
+
+#[test]
 fn manual_page_of_maelstrom_has_its_flags() {
     let page = Folder::new("man-maelstrom")
         .atropos("man maelstrom")
