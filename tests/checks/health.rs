@@ -124,7 +124,7 @@ fn overload_is_no_stall_but_a_stall_under_load_is() {
 
     assert_eq!(
         liveness("raft.max_in_flight = 1"),
-        Some(CheckStatus::NotJudged)
+        Some(CheckStatus::Judged(Verdict::Unknown))
     );
     assert_eq!(
         liveness("bugs = ['raft/fixed-timeout']"),
@@ -165,7 +165,8 @@ fn retries_after_a_fault_are_an_overload() {
     let text = "protocol = 'raft'\npreset = 'deep'\nclients.rate = 300\nseed = 0x1b";
     let scenario = shipped::read_as("test", text, &[]).remove(0).scenario;
     let outcome = registry::run(&scenario, scenario.seed, &mut ());
-    assert_eq!(outcome.status_of("liveness"), Some(CheckStatus::NotJudged));
+    let unknown = CheckStatus::Judged(Verdict::Unknown);
+    assert_eq!(outcome.status_of("liveness"), Some(unknown));
 }
 
 /// Each file says which sickness a protocol must not have.

@@ -215,5 +215,11 @@ fn demotions_and_early_voters_are_safe_under_random_faults() {
          faults = [{}]",
         faults.join(", ")
     );
-    assert_all_valid("demotions", &sweep(&text, 20));
+
+    // A demotion can take the quorum before the first write. Such a run is no evidence.
+    let (outcomes, idle): (Vec<_>, Vec<_>) = sweep(&text, 20)
+        .into_iter()
+        .partition(|outcome| outcome.verdict != Verdict::Unknown);
+    assert!(idle.len() <= 1, "{} runs are unknown", idle.len());
+    assert_all_valid("demotions", &outcomes);
 }
