@@ -21,6 +21,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tomllib
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
@@ -73,9 +74,15 @@ def run_installer(subject: Subject, folder: Path) -> None:
         copy = folder.parent / "crates" / folder.name
         shutil.copytree(SCENARIOS / f"{package}_server", copy, dirs_exist_ok=True)
         shutil.copy(SCENARIOS / "line_server.rs", copy.parent)
+
+        # An earlier major release has another interface.
+        newest = tomllib.loads((copy / "Cargo.toml").read_text())["dependencies"][package]
+        is_old = int(version.partition(".")[0]) < int(newest.partition(".")[0])
+        features = ["--features=old"] if is_old else []
+
         for arguments in (
             ["add", f"{package}@={version}"],
-            ["install", "--path=.", f"--root={folder}"],
+            ["install", "--path=.", f"--root={folder}", *features],
         ):
             subprocess.run(["cargo", "--quiet", *arguments], cwd=copy, check=True)
     else:

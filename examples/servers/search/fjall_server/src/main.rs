@@ -1,15 +1,22 @@
-//! Serves a map from two partitions of fjall: `fjall-server ADDRESS BYTES_OF_MEMTABLE`.
+//! Serves a map from two keyspaces of fjall: `fjall-server ADDRESS BYTES_OF_MEMTABLE`.
 
 #[path = "../../line_server.rs"]
 mod line_server;
 
-use fjall::{Config, Keyspace, PartitionCreateOptions, PartitionHandle, PersistMode};
+use fjall::PersistMode;
+#[cfg(not(feature = "old"))]
+use fjall::{Database, Keyspace, KeyspaceCreateOptions};
+#[cfg(feature = "old")]
+use fjall::{
+    Keyspace as Database, PartitionCreateOptions as KeyspaceCreateOptions,
+    PartitionHandle as Keyspace,
+};
 use line_server::{Map, Outcome, serve};
 
 struct Store {
-    keyspace: Keyspace,
+    database: Database,
     /// For the even and the odd keys.
-    partitions: [PartitionHandle; 2],
+    keyspaces: [Keyspace; 2],
 }
 
 fn main() -> Outcome<()> {
@@ -17,35 +24,44 @@ fn main() -> Outcome<()> {
         return Err("expected an address and a number of bytes".into());
     };
 
-    let keyspace = Config::new("map").open()?;
-    let options = PartitionCreateOptions::default().max_memtable_size(bytes.parse()?);
-    let partitions = [
-        keyspace.open_partition("even", options.clone())?,
-        keyspace.open_partition("odd", options)?,
-    ];
+    let options = KeyspaceCreateOptions::default().max_memtable_size(bytes.parse()?);
+    serve(address, &open(&options)?)
+}
 
-    let store = Store {
-        keyspace,
-        partitions,
-    };
-    serve(address, &store)
+fn open(options: &KeyspaceCreateOptions) -> Outcome<Store> {
+    #[cfg(not(feature = "old"))]
+    let database = Database::builder("map").open()?;
+    #[cfg(not(feature = "old"))]
+    let open_keyspace = |name| database.keyspace(name, || options.clone());
+
+    #[cfg(feature = "old")]
+    let database = fjall::Config::new("map").open()?;
+    #[cfg(feature = "old")]
+    let open_keyspace = |name| database.open_partition(name, options.clone());
+
+    Ok(Store {
+        keyspaces: [open_keyspace("even")?, open_keyspace("odd")?],
+        database,
+    })
 }
 
 impl Map for Store {
     fn change(&self, key: u64, text: Option<&str>) -> Outcome<()> {
-        let partition = &self.partitions[(key % 2) as usize];
+        let keyspace = &self.keyspaces[(key % 2) as usize];
 
         match text {
-            Some(text) => partition.insert(key.to_be_bytes(), text)?,
-            None => partition.remove(key.to_be_bytes())?,
+            Some(text) => keyspace.insert(key.to_be_bytes(), text)?,
+            None => keyspace.remove(key.to_be_bytes())?,
         }
-        Ok(self.keyspace.persist(PersistMode::SyncAll)?)
+        Ok(self.database.persist(PersistMode::SyncAll)?)
     }
 
     fn scan(&self) -> Outcome<Vec<(u64, Vec<u8>)>> {
         let mut pairs = Vec::new();
 
-        for entry in self.partitions.iter().flat_map(PartitionHandle::iter) {
+        for entry in self.keyspaces.iter().flat_map(Keyspace::iter) {
+            #[cfg(not(feature = "old"))]
+            let entry = entry.into_inner();
             let (key, text) = entry?;
             pairs.push((u64::from_be_bytes(key[..].try_into()?), text.to_vec()));
         }

@@ -52,7 +52,10 @@ impl Map for RwLock<Database> {
             return Err("expected the command `compact`".into());
         }
 
+        #[cfg(feature = "old")]
         self.write().unwrap().compact()?;
+        #[cfg(not(feature = "old"))]
+        self.write().unwrap().compact(CompactionMode::default())?;
         Ok(())
     }
 }
