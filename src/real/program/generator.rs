@@ -408,6 +408,10 @@ impl Generator {
         })
     }
 
+    pub(super) fn has_only_final_reads(&self) -> bool {
+        self.config.only_final_reads
+    }
+
     pub(super) fn has_old_key(&self) -> bool {
         self.old_key.is_some()
     }

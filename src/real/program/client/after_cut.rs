@@ -54,8 +54,10 @@ impl ClientPool {
         }
     }
 
-    pub(in crate::real) fn is_reading(&self) -> bool {
-        self.is_reading
+    /// With `only_final_reads`, a read promises nothing, so no power cut may follow one.
+    pub(in crate::real) fn allows_trial_cut(&self) -> bool {
+        let has_probe = (self.servers.as_ref()).is_some_and(|all| !all.probing.is_empty());
+        !(self.is_reading || (has_probe && self.generator.has_only_final_reads()))
     }
 
     /// Continues the workload of another simulation, which was cut.
@@ -127,6 +129,7 @@ impl ClientPool {
         let servers = self.access_servers();
         servers.deadline = now + timeout;
         servers.waiting.clear();
+        servers.probing.clear();
         servers.writes = WriteEvidence::Outdated;
         servers.old_key = OldKey::Untouched;
 

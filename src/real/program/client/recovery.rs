@@ -25,6 +25,8 @@ pub(in crate::real) struct ServerRecovery {
     pub(super) deadline: SimTime,
     /// The clients that still wait for it.
     pub(super) waiting: BTreeSet<ClientId>,
+    /// The clients whose probe is open or has succeeded. It can show a write that is not yet durable.
+    pub(super) probing: BTreeSet<ClientId>,
     /// Counts the starts of server processes.
     pub(in crate::real) starts: u64,
     /// The hosts that are down, for which no client waits.
@@ -199,6 +201,7 @@ impl MaelstromClient {
 
         let mut is_awaited = pool.find_starting_host().is_some();
         if let Some(servers) = &mut pool.servers {
+            servers.probing.extend(must_probe.then_some(own));
             servers.waiting.remove(&own);
             servers.waiting.extend(operation.is_some().then_some(own));
             is_awaited |= !servers.waiting.is_empty();
@@ -259,11 +262,14 @@ impl MaelstromClient {
     }
 
     pub(super) fn end_probe(&mut self, has_succeeded: bool, ctx: &mut Context) {
+        let mut pool = self.pool.borrow_mut();
         if !has_succeeded {
+            if !self.has_probed {
+                pool.access_servers().probing.remove(&ctx.id());
+            }
             return ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
         }
 
-        let mut pool = self.pool.borrow_mut();
         let converged = ctx.now() + pool.access_servers().time_to_converge;
         pool.final_reads = pool.final_reads.max(converged);
         drop(pool);

@@ -234,7 +234,8 @@ impl ServerNode {
         };
 
         let depth = cuts.done;
-        let is_open = !deployment.pool.borrow().is_reading() && deployment.may_cut_power(self.id);
+        let is_open =
+            deployment.pool.borrow().allows_trial_cut() && deployment.may_cut_power(self.id);
         if let Some(recording) = &mut cuts.recording
             && (is_open || survivors.is_some())
         {

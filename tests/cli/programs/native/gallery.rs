@@ -114,6 +114,7 @@ fn serve_connection(mut stream: &TcpStream, server: &Mutex<Server>) -> io::Resul
 
         let response = match switch.as_str() {
             _ if server.lock().unwrap().hides_write(&request) => UNKNOWN_OUTCOME.to_owned(),
+            _ if server.lock().unwrap().postpones_sync(&request) => UNKNOWN_OUTCOME.to_owned(),
             "refuses" | "refuses-all" => REFUSAL.to_owned(),
             "refuses-falsely" => {
                 server.lock().unwrap().answer(&request);
@@ -221,6 +222,23 @@ impl Server {
 
         self.has_hidden = true;
         self.hidden = Some((self.requests, list_numbers(find_field(request, "value"))[0]));
+        true
+    }
+
+    /// The switch `shows-unsynced` is correct with `only_final_reads`. After a few writes, it neither syncs
+    /// nor acknowledges any until a read has shown them.
+    fn postpones_sync(&mut self, request: &str) -> bool {
+        if self.switch != "shows-unsynced" || self.writes < 3 || self.recovered > 0 {
+            return false;
+        }
+        if request.contains("read") || request.contains("scan") {
+            self.switch.clear();
+            return false;
+        }
+
+        self.switch = "syncs-late".to_owned();
+        self.answer(request);
+        self.switch = "shows-unsynced".to_owned();
         true
     }
 

@@ -219,6 +219,17 @@ fn server_that_stores_nothing_gets_a_trial_cut() {
 }
 
 #[test]
+fn read_that_only_awaits_the_servers_is_no_promise() {
+    let servers = "only_final_reads = true\nrecovery = '100ms'\ntrial_cuts = 30";
+    for workload in ["g-set", "map"] {
+        run(
+            &write_scenario(workload, "shows-unsynced", SHORT, servers),
+            0,
+        );
+    }
+}
+
+#[test]
 fn concurrent_write_excuses_no_stale_read() {
     let top = "duration = '1s'\nclients = { count = 2, think = '5ms' }";
     let folder = write_scenario("lin-kv", "reads-stale-slowly", top, "");
