@@ -29,8 +29,9 @@ fn main() -> Outcome<()> {
 }
 
 fn open(options: &KeyspaceCreateOptions) -> Outcome<Store> {
+    // The first of several workers spins while a compaction waits, which makes a run fifty times as slow.
     #[cfg(not(feature = "old"))]
-    let database = Database::builder("map").open()?;
+    let database = Database::builder("map").worker_threads(1).open()?;
     #[cfg(not(feature = "old"))]
     let open_keyspace = |name| database.keyspace(name, || options.clone());
 
