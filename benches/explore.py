@@ -25,7 +25,10 @@ LARGEST_BOUNDS = {
     "abd": [f"--requests 2 --crashes 1 {FIFO}"],
     "two-phase-commit": [f"--requests 2 --timeouts 1 --crashes 1 --set clients.count=1 {FIFO}"],
     "raft": [f"--requests 1 --timeouts 2 --crashes 1 --instant-syncs {FIFO}"],
-    "epaxos": [f"--requests 1 --crashes 1 {FIFO}", f"--requests 2 --instant-syncs {FIFO}"],
+    "epaxos": [
+        f"--requests 1 --crashes 1 {FIFO}",
+        f"--requests 2 --instant-syncs --set clients.cas=0 {FIFO}",
+    ],
 }
 
 Result = dict[str, Any]
