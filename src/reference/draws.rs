@@ -18,7 +18,7 @@ pub(super) fn describe_draws(protocol: &ProtocolSpec, key: &Key) -> String {
     {
         match &draw.never {
             _ if draw.key != key.name => values.extend(draw.with.get(key.name).cloned()),
-            None => values.extend_from_slice(&draw.values),
+            None => values.extend(draw.usual.iter().chain(&draw.values).cloned()),
             Some(why) if draw.values.is_empty() => reasons.push(format!("never: {why}")),
             Some(why) => reasons.push(format!("never {}: {why}", join_distinct(&draw.values))),
         }

@@ -10,6 +10,7 @@ use crate::check::ledger::{Ledger, LedgerItem, Status};
 use crate::check::{ConsistencyPromise, Verdict};
 use crate::faults::{Coverage, TrialAccount};
 use crate::history::Kind;
+use crate::monitor::RETENTION;
 use crate::scenario::Scenario;
 
 /// Gives `outcome` its verdict. All its checks must have reported.
@@ -53,8 +54,11 @@ fn list_demands(scenario: &Scenario, outcome: &Outcome) -> Vec<LedgerItem> {
 
     // A pinned order ends in the middle of the work.
     if scenario.pins.order.is_none() {
-        let named = scenario.list_named_health_checks();
-        demands.extend(named.into_iter().map(LedgerItem::Check));
+        let mut checks = scenario.list_demanded_checks();
+        if outcome.lacks_steady_journals && scenario.check.retention.is_none() {
+            checks.retain(|name| *name != RETENTION.name);
+        }
+        demands.extend(checks.into_iter().map(LedgerItem::Check));
         demands.extend(outcome.program.is_some().then_some(LedgerItem::Services));
     }
     demands

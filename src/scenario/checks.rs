@@ -11,7 +11,7 @@ use crate::base::keys::{
 use crate::base::{Probability, SimDuration, SimTime};
 use crate::check::{ConsistencyPromise, Level, Measure};
 use crate::faults::{Fault, Healing};
-use crate::monitor::HEALTH_CHECKS;
+use crate::monitor::{DURABLE_STATE, HEALTH_CHECKS};
 
 pub(crate) const CHECK: Section = Section {
     name: "check",
@@ -78,6 +78,10 @@ settings! {
         #[draw(values = ["isolate-leader", "isolate-follower"], chance = 0.15, injects = ["partition"])]
         #[draw(values = ["command"], chance = 0.25, injects = ["admin"])]
         pub drill: Drill = "none";
+        /// Keys whose checks apply only where the run allows them. Any other check that the scenario
+        /// turns on makes the run unknown if it is not judged. Swarm testing lists the keys that the
+        /// scenario leaves to it.
+        pub optional: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::CheckKey);
         /// Maximum number of steps of a search for an order of operations, for an order of the
         /// versions in transactions, or for the sum of a program's counter. If a search needs more,
         /// the verdict is unknown. The default is 400,000,000 for an order of operations, and grows
@@ -107,9 +111,17 @@ impl Scenario {
         self.select_health_checks(self.check.checks_health, self.check.drill != Drill::None)
     }
 
-    /// Names those that have their own key set, which no search does.
-    pub(crate) fn list_named_health_checks(&self) -> Vec<&'static str> {
-        self.select_health_checks(false, false)
+    /// Names the checks after the run without whose verdict it is not valid.
+    pub(crate) fn list_demanded_checks(&self) -> Vec<&'static str> {
+        let own = &self.check;
+        let is_demanded = |key: &str| own.optional.iter().flatten().all(|other| other != key);
+
+        let mut names = self.select_health_checks(
+            own.checks_health && is_demanded("health"),
+            own.drill != Drill::None && is_demanded("drill"),
+        );
+        names.extend((own.restarts_nodes && is_demanded("restart")).then_some(DURABLE_STATE.name));
+        names
     }
 
     fn select_health_checks(&self, default: bool, has_drill: bool) -> Vec<&'static str> {
@@ -197,6 +209,9 @@ impl Liveness {
 /// The keys of `[check]` that swarm testing turns on, except for real code.
 const CHECKS_OF_SEARCH: [&str; 3] = ["restart", "health", "rules"];
 
+/// The values of `check.optional`.
+pub(super) const OPTIONAL_KEYS: [&str; 3] = ["restart", "health", "drill"];
+
 impl Decoder<'_> {
     /// Returns the consistency levels, whether a violation ends the run, and the measurements.
     pub(super) fn decode_check_section(
@@ -209,6 +224,15 @@ impl Decoder<'_> {
         let mut table = self.decode_section(&CHECK, &[]);
         if has_swarm && self.protocol.is_some_and(|own| own.traits.is_inspectable) {
             // They enter the table, so that a shrunk scenario keeps them without its `[swarm]`.
+            let mut optional = table.settings.texts("optional").unwrap_or_default();
+            for key in OPTIONAL_KEYS {
+                if !table.settings.is_set_by_scenario(key) && optional.iter().all(|own| own != key)
+                {
+                    optional.push(key.to_owned());
+                }
+            }
+            (table.settings).insert_setting("optional", SettingValue::Texts(optional));
+
             for key in CHECKS_OF_SEARCH {
                 if !table.settings.is_set_by_scenario(key) {
                     table.settings.insert_setting(key, SettingValue::Bool(true));

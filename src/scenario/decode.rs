@@ -8,6 +8,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeInteger, DeTable, DeValue};
 
+use super::checks::OPTIONAL_KEYS;
 use super::diagnostics::{
     MAX_KEPT, find_origin, format_alternatives, point_to_related_key, quote_input,
     suggest_protocols, suggest_valid_names,
@@ -1037,6 +1038,7 @@ pub(crate) fn list_valid_names_with_docs(
                 names.push((name, level.map_or("", ConsistencyPromise::doc)));
             }
         }
+        ScenarioItem::CheckKey => names.extend(OPTIONAL_KEYS.map(|key| (key, ""))),
         ScenarioItem::Measure => {
             for measure in Measure::ALL {
                 names.push((measure.name(), measure.doc()));

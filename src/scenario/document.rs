@@ -65,7 +65,7 @@ impl<'p> Decoder<'p> {
         let mut clients = self.read_client_settings(&mut clients_table, &context);
         let links = list_tables_for_all_links(&network, nodes);
         let tables = [&links[..], &[&disk_table, &node, &placement.table]].concat();
-        let own = self.decode_protocol_section(&context, &tables);
+        let mut own = self.decode_protocol_section(&context, &tables);
 
         if let Some(clients) = &clients
             && let Some(problem) = context.find_client_setting_conflict(clients)
@@ -97,6 +97,9 @@ impl<'p> Decoder<'p> {
             triggers,
             swarm,
         } = self.decode_faults(own.as_ref(), &node_settings);
+        if let (Some(swarm), Some(own)) = (&swarm, &mut own) {
+            self.adopt_usual_values(swarm, &mut own.settings);
+        }
         let pins = self.decode_pins(clients.as_ref());
         self.end_faults_with_workload(own.as_ref(), clients.as_ref(), &mut liveness);
         let liveness =
@@ -409,13 +412,14 @@ impl<'p> Decoder<'p> {
 
         let mut problems = Vec::new();
         for problem in (protocol.validate)(&own.settings, context) {
-            let is_in_base = own
-                .keys
-                .get(problem.key)
-                .is_some_and(|at| self.sources.file_at_offset(at.start).extended_by.is_some());
+            let cause = problem.against.and_then(|other| own.values.get(other));
+            let is_inherited = own.keys.get(problem.key).is_some_and(|at| {
+                self.sources.file_at_offset(at.start).extended_by.is_some()
+                    || cause.is_some_and(|cause| self.sources.takes_precedence(cause, at))
+            });
 
-            // A key without effect is no error if the scenario only inherits it.
-            if problem.has_no_effect && is_in_base {
+            // A key without effect is no error if only a later file or `--set` makes it so.
+            if problem.has_no_effect && is_inherited {
                 own.settings.remove_setting(problem.key);
             } else if !(exceeds_duration(&problem) && self.may_skip_timeout(problem.key)) {
                 problems.push(problem);

@@ -280,7 +280,7 @@ impl Table {
         }
     }
 
-    fn has_header(self, header: &str, protocol: &str) -> bool {
+    pub(super) fn has_header(self, header: &str, protocol: &str) -> bool {
         match self {
             Table::Protocol => {
                 header

@@ -70,5 +70,8 @@ fn planted_bugs_lose_state() {
 fn mode_without_a_promise_is_not_judged() {
     let set = ["check.restart=true", "aerospike.commit_to_device=false"].map(String::from);
     let outcome = registry::run(&shipped::scenario("deep/aerospike", &set), Seed(0), &mut ());
-    assert_eq!(outcome.status_of(CHECK), Some(CheckStatus::NotJudged));
+    assert_eq!(
+        outcome.status_of(CHECK),
+        Some(CheckStatus::Judged(Verdict::Unknown))
+    );
 }

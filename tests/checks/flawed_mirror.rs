@@ -5,7 +5,7 @@ use atropos::check::Verdict;
 use atropos::history::Value;
 use atropos::monitor::{LogEvent, LogMonitors, name_state};
 use atropos::prelude::*;
-use atropos::process::{Lineage, OpenWork};
+use atropos::process::{BootKind, Lineage, OpenWork};
 use atropos::scenario::{Source, read};
 use atropos::timeline::Timeline;
 
@@ -22,6 +22,7 @@ struct Mirror {
     lineage: Lineage,
     /// Belongs to the replicated state.
     expiries: u64,
+    compacts: bool,
 }
 
 impl Mirror {
@@ -33,6 +34,10 @@ impl Mirror {
         self.lineage.add_write(key, value);
 
         self.entries += 1;
+        if self.compacts && self.entries.is_multiple_of(4) {
+            ctx.compact(vec![request]);
+        }
+
         let (index, term, digest) = (self.entries, 1, value as u64);
         let state = name_state(self.expiries, || {
             vec![("expiries".to_owned(), self.expiries.to_string())]
@@ -69,6 +74,7 @@ impl Process for Mirror {
             registers: Registers::default(),
             lineage: Lineage::default(),
             expiries: 0,
+            compacts: flaw == "compacts-until-restart" && boot.kind == BootKind::First,
         };
 
         ctx.observe(LogEvent::Recovered);
@@ -157,12 +163,17 @@ fn simulate(scenario: &Scenario, seed: Seed, watcher: &mut dyn Watcher) -> Outco
 
 /// Returns the outcome and the explanation.
 fn run(flaw: &'static str) -> (Outcome, Vec<String>) {
+    run_with_faults(flaw, "[]")
+}
+
+fn run_with_faults(flaw: &'static str, faults: &str) -> (Outcome, Vec<String>) {
     let registry = Registry::empty().with(Protocol::new(flaw, "A mirror.", simulate));
     let text = format!(
         "protocol = '{flaw}'
         nodes = 2
         duration = '1s'
         network.fifo = true
+        faults = {faults}
         disk.sync = '20ms'
         clients = {{ keys = {KEYS}, cas = 0, timeout = '500ms' }}
         check = {{ health = true, restart = true }}"
@@ -221,6 +232,16 @@ fn each_flaw_has_its_kind() {
         let found = outcome.cause().map(atropos::run::Cause::name_failure_kind);
         assert_eq!(found.as_deref(), Some(kind), "{flaw}: {:?}", outcome.checks);
     }
+}
+
+/// Only the run without faults shows that the nodes would compact.
+#[test]
+fn fault_before_the_first_compaction_does_not_hide_a_growing_journal() {
+    let crash = "[{ kind = 'crash', target = 'all', at = '1us', for = '1us' }]";
+    let (outcome, _) = run_with_faults("compacts-until-restart", crash);
+
+    let found = outcome.cause().map(|cause| cause.kind);
+    assert_eq!(found, Some("large-journal"), "{:?}", outcome.checks);
 }
 
 #[test]

@@ -37,9 +37,15 @@ fn only_its_own_check_finds_each_planted_bug() {
         assert_eq!(run(&name, &["bugs=[]"]).status_of(&check), VALID, "{bug}");
 
         let unchecked = run(&name, &[&format!("check.{key}=false")]);
+
+        // The other checks wait for the open work.
+        let verdict = match kind {
+            "unfinished-work" => Verdict::Unknown,
+            _ => Verdict::Valid,
+        };
         assert_eq!(
             (unchecked.verdict, unchecked.status_of(&check)),
-            (Verdict::Valid, None),
+            (verdict, None),
             "{bug}"
         );
     }
@@ -66,7 +72,8 @@ fn cost_and_retention_need_all_nodes() {
 
     assert_eq!(outcome.status_of("completion-after-heal"), VALID);
     for check in ["cost-after-heal", "retention-after-heal"] {
-        assert_eq!(outcome.status_of(check), Some(CheckStatus::NotJudged));
+        let unknown = CheckStatus::Judged(Verdict::Unknown);
+        assert_eq!(outcome.status_of(check), Some(unknown));
     }
 }
 

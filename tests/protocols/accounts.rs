@@ -246,12 +246,17 @@ fn final_power_cut_loses_writes_only_with_the_disks() {
         "arangodb",
         "aerospike",
     ] {
+        let syncs = match protocol {
+            "aerospike" => "aerospike.commit_to_device = true",
+            _ => "",
+        };
         for (fault, loses_all) in [("crash", false), ("replace", true)] {
             let outcome = run(&format!(
                 "protocol = '{protocol}'\n\
                  duration = '8s'\n\
                  clients.think = '100ms'\n\
                  disk.sync = '2ms'\n\
+                 {syncs}\n\
                  faults = [{{ kind = '{fault}', target = 'all', at = '7s', for = '1h' }}]\n\
                  expect.verdict = 'valid'"
             ));
@@ -551,7 +556,7 @@ fn recovered_partitions_have_no_outage_to_the_end() {
         protocol = 'aerospike'
         nodes = 4
         duration = '30s'
-        aerospike.replication_factor = 1
+        aerospike = { replication_factor = 1, commit_to_device = true }
         clients = { keys = 2000, rate = 200 }
         faults = [{ kind = 'crash', target = 1, at = '4s', for = '20s' }]")
     .outages
@@ -584,7 +589,7 @@ fn ap_loses_the_data_of_a_crashed_node_only_if_it_never_returns() {
             "protocol = 'aerospike'\n\
              nodes = 3\n\
              duration = '4s'\n\
-             aerospike = {{ mode = 'ap', replication_factor = 1 }}\n\
+             aerospike = {{ mode = 'ap', replication_factor = 1, commit_to_device = true }}\n\
              faults = [{{ kind = 'crash', target = [0, 1], at = '3900ms'{end} }}]"
         ));
         assert_eq!(

@@ -528,11 +528,11 @@ fn impossible_settings_are_rejected() {
             "no effect unless `mode` is \"ap\"",
         ),
         (
-            "aerospike = { mode = 'ap', read_mode_sc = 'session' }",
+            "aerospike = { mode = 'ap', read_mode_sc = 'linearize' }",
             "no effect unless `mode` is \"sc\"",
         ),
         (
-            "aerospike.flush_interval = '5s'",
+            "aerospike = { commit_to_device = true, flush_interval = '5s' }",
             "no effect unless `commit_to_device` is false",
         ),
     ] {
@@ -716,6 +716,30 @@ fn transactions_continue_during_an_exchange() {
 
 /// Node 1 is evicted in a pause, and cannot join node 2 again. It forms no cluster of its own
 /// either, because node 0 keeps asking to join, but never accepts.
+#[test]
+fn defaults_are_those_of_the_server() {
+    let power_loss =
+        "duration = '9s'\nfaults = [{ kind = 'crash', target = 'all', at = '3900ms', for = '1s' }]";
+    let outcome = run(&parse(power_loss).unwrap(), 0);
+
+    assert!(count_lost_writes(&outcome) > 0);
+    assert!(counter(&outcome, "max_dead_partitions") > 0);
+    assert_eq!(outcome.status_of("linearizability"), None);
+}
+
+#[test]
+fn bridge_to_an_untrusted_node_is_no_stall() {
+    for cut in ["[0, 1]", "[0, 2]", "[1, 2]"] {
+        let text = format!(
+            "nodes = 3\nduration = '9s'\nclients.think = '100ms'\n\
+             faults = [{{ kind = 'partition', between = {cut}, at = '1s' }},\n\
+             {{ kind = 'crash', target = 0, at = '1s', for = '1ms' }}]"
+        );
+        let outcome = run(&parse(&text).unwrap(), 0);
+        assert_eq!(outcome.violation(), None, "{cut}");
+    }
+}
+
 #[test]
 fn orphan_rejects_transactions_after_five_quanta() {
     let list_blocked = |duration: &str| {

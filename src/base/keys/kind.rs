@@ -126,6 +126,8 @@ choices! {
         Command = "command",
         /// Critical moments of the protocol.
         Moment = "moment",
+        /// Keys of `[check]` that swarm testing turns on.
+        CheckKey = "key of a check",
     }
 }
 

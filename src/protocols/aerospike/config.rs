@@ -164,10 +164,9 @@ settings! {
         #[draw(values = [1, 20], chance = 0.6)]
         pub(super) compaction_appends: usize = 1024, KeyKind::count(1..=1_000_000_000, "appends");
         /// If true, a node syncs each record before it acknowledges the record. If false, a crash
-        /// loses the records since the last flush, and SC does not trust the restarted node. The
-        /// server's default is false.
-        #[draw(values = [false], chance = 0.17)]
-        pub(super) commit_to_device: bool = true;
+        /// loses the records since the last flush, and SC does not trust the restarted node.
+        #[draw(values = [false], chance = 0.17, usual = true)]
+        pub(super) commit_to_device: bool = false;
         /// Interval at which a node writes its records to the disk, if `commit_to_device` is false.
         #[draw(values = ["50ms"], chance = 0.5)]
         pub(super) flush_interval: SimDuration = "1s", KeyKind::TIMEOUT;
@@ -187,8 +186,8 @@ settings! {
         /// In SC, "linearize" makes the replicas confirm the master's regime for each read. With
         /// "session", a replaced master can return stale values. The value must be the same on all
         /// nodes.
-        #[draw(values = ["session"], chance = 0.15)]
-        pub(super) read_mode_sc: ReadModeSc = "linearize";
+        #[draw(values = ["session"], chance = 0.15, usual = "linearize")]
+        pub(super) read_mode_sc: ReadModeSc = "session";
         /// Maximum number of partitions that a node sends at the same time.
         #[draw(values = [4], chance = 0.5)]
         pub(super) migrate_threads: usize = 1, KeyKind::count(1..=100, "migrations");

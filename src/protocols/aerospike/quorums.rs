@@ -53,6 +53,9 @@ fn list_consistent_quorums(any: &Aerospike, available: &Available<'_>) -> Vec<Qu
         quorums.extend(explain_unavailable_partition(any, available, &next));
     }
 
+    if has_chosen_other_clique(available) {
+        quorums.push(create_unmet_quorum("nodes that form one cluster", needed));
+    }
     if available.iter().any(|(_, node)| node.is_revived) {
         quorums.push(create_unmet_quorum(
             "nodes that have rebalanced since `revive`",
@@ -66,6 +69,22 @@ fn list_consistent_quorums(any: &Aerospike, available: &Available<'_>) -> Vec<Qu
         ));
     }
     quorums
+}
+
+/// A node that bridges a partition joins one side, even if the untrusted nodes of that side leave
+/// partitions unavailable that the other side could serve.
+fn has_chosen_other_clique(nodes: &Available<'_>) -> bool {
+    let all: NodeSet = nodes.iter().map(|(id, _)| *id).collect();
+
+    are_fully_connected(nodes)
+        && nodes.iter().any(|(id, node)| {
+            let members = node.cluster.members;
+            let others = (members - all) & node.heartbeats.list_neighbours(*id);
+
+            !node.roles.plans.unavailable.is_empty()
+                && !members.contains_all(all)
+                && !others.is_empty()
+        })
 }
 
 fn predict_membership(

@@ -52,6 +52,8 @@ enum Health {
     Healthy,
     Sick(String, Box<Cause>),
     NotJudged(String),
+    /// Even without faults, the journals give the check of retention no limit.
+    LacksSteadyJournals(String),
 }
 
 type Findings = Vec<(&'static str, Health)>;
@@ -212,6 +214,10 @@ fn report(name: &'static str, health: Health, outcome: &mut Outcome) {
     match health {
         Health::Healthy => outcome.checks.push(create_passed_check(name)),
         Health::NotJudged(why) => outcome.not_judged.push(CheckResult::not_judged(name, &why)),
+        Health::LacksSteadyJournals(why) => {
+            outcome.lacks_steady_journals = true;
+            report(name, Health::NotJudged(why), outcome);
+        }
         Health::Sick(detail, cause) => {
             outcome.causes.push(*cause);
             outcome.checks.push(CheckResult {

@@ -19,6 +19,8 @@ const SESSION_BYTES: u64 = 32;
 /// A journal raises a suspicion at this multiple of its size at its first compaction.
 const SUSPICIOUS_RATIO: u64 = 2;
 
+const NO_COMPACTION: &str = "no node has compacted a journal";
+
 /// Returns `None` if the verdict needs another window.
 pub(super) fn judge(
     phase: &CalmPhase<'_>,
@@ -26,14 +28,15 @@ pub(super) fn judge(
     is_overdue: bool,
 ) -> Option<Health> {
     let all = phase.execution.world().measure_journals();
-    if all.iter().all(|journal| journal.compactions.is_none()) {
-        return Some(Health::NotJudged(
-            "no node has compacted a journal".to_owned(),
-        ));
-    }
-
-    let suspects = list_suspects(phase, &all);
-    if suspects.is_empty() {
+    let suspects = if has_compacted(&all) {
+        list_suspects(phase, &all)
+    } else if (phase.scenario.list_demanded_checks()).contains(&RETENTION.name) {
+        // A fault may have prevented the first compaction. A search saves the time for that twin.
+        select_members(phase, &all)
+    } else {
+        return Some(Health::NotJudged(NO_COMPACTION.to_owned()));
+    };
+    if suspects.is_empty() && has_compacted(&all) {
         return Some(Health::Healthy);
     }
 
@@ -47,6 +50,11 @@ pub(super) fn judge(
         Ok(baseline) => baseline,
         Err(why) => return Some(Health::NotJudged(why)),
     };
+
+    if !has_compacted(&all) && !has_compacted(&baseline.journals[1]) {
+        let why = format!("{NO_COMPACTION}, nor does one without faults");
+        return Some(Health::LacksSteadyJournals(why));
+    }
 
     let session_bytes = SESSION_BYTES * count_possible_retries(phase);
     let mut health = Health::Healthy;
@@ -81,17 +89,27 @@ pub(super) fn has_suspects(phase: &CalmPhase<'_>) -> bool {
 }
 
 fn list_suspects(phase: &CalmPhase<'_>, all: &[MeasuredJournal]) -> Vec<MeasuredJournal> {
-    // A removed node gets no entries, so it has no occasion to compact.
+    let mut suspects = select_members(phase, all);
+    suspects.retain(|journal| is_suspicious(journal, all));
+    suspects
+}
+
+/// A removed node gets no entries, so it has no occasion to compact.
+fn select_members(phase: &CalmPhase<'_>, all: &[MeasuredJournal]) -> Vec<MeasuredJournal> {
     let view = phase.execution.world().view();
     let members = view.list_available_members(view.leader());
-    let mut suspects = all.to_vec();
-    suspects.retain(|journal| members.contains(&journal.node) && is_suspicious(journal, all));
-    suspects
+    let mut own = all.to_vec();
+    own.retain(|journal| members.contains(&journal.node));
+    own
+}
+
+fn has_compacted(all: &[MeasuredJournal]) -> bool {
+    all.iter().any(|journal| journal.compactions.is_some())
 }
 
 fn withhold_verdict(journal: &MeasuredJournal) -> Health {
     let node = journal.node;
-    Health::NotJudged(format!(
+    Health::LacksSteadyJournals(format!(
         "a journal of {node} reaches no steady size without faults either"
     ))
 }

@@ -180,6 +180,9 @@ fn add_tables(scenario: &Scenario, drawn: &GeneratedSettings) -> Result<Scenario
         of_seed.edit_table(Table::Protocol, &|table| table.remove_setting(VARIABLES))?;
     }
     of_seed.add_missing_keys(Table::Protocol, &drawn.protocol)?;
+    if let Some(swarm) = &scenario.swarm {
+        of_seed.add_missing_keys(Table::Protocol, &swarm.usual_values)?;
+    }
 
     let clients = fit_clients_to_workload(&of_seed, &drawn.clients);
     of_seed.edit_table(Table::Clients, &|table| {

@@ -106,6 +106,8 @@ pub struct Swarm {
     pub message_kinds: &'static [&'static str],
     /// The protocol settings that seeds vary, each with its possible values.
     pub variations: &'static [Variation],
+    /// The protocol settings of the seeds that draw no other value, where these are not the defaults.
+    pub usual_values: Settings,
     /// The critical moments of the protocol. Random faults occur more often at the first moments in
     /// the list.
     pub moments: Vec<&'static str>,
@@ -224,7 +226,15 @@ impl Decoder<'_> {
                 .is_none_or(|all| all.iter().any(|one| one == name))
         };
 
+        let mut usual_values = Settings::default();
+        for draw in self.key_draws.iter().filter(|_| settings.varies_protocol) {
+            if let Some(value) = &draw.usual {
+                usual_values.insert_setting(draw.key, value.clone());
+            }
+        }
+
         let mut swarm = Swarm {
+            usual_values,
             moments: protocol
                 .list_moments()
                 .map(|moment| moment.name)

@@ -66,6 +66,7 @@ fn create_default_settings() -> SwarmSettings {
 
 fn create_swarm(nodes: u32, kinds: &[&'static str], chance: f64) -> Swarm {
     Swarm {
+        usual_values: Settings::default(),
         chance: Probability::new(chance).unwrap(),
         settings: SwarmSettings {
             kinds: Some(Vec::new()),

@@ -8,7 +8,7 @@ use std::hash::Hasher;
 
 use super::LAST_OLD_VERSION;
 use crate::base::Digest;
-use crate::base::keys::SettingValue;
+use crate::base::keys::{SettingValue, Settings};
 use crate::scenario::{Scenario, SectionSettings};
 
 /// The defaults that those releases did not hash, as `section.key`. Add each new key with a default.
@@ -164,12 +164,9 @@ fn hash_tables(scenario: &Scenario, keys: OldKeys<'_>) -> Digest {
     let mut digest = Digest::new();
 
     for table in scenario.list_tables_that_affect_runs() {
-        let mut values = Vec::from_iter(
-            table
-                .settings
-                .iter()
-                .filter(|(key, value)| keys.hashes(table, key, value)),
-        );
+        let settings = restore_old_defaults(table);
+        let mut values =
+            Vec::from_iter((settings.iter()).filter(|(key, value)| keys.hashes(table, key, value)));
 
         let written = keys.written.map(|value| value.map(SettingValue::Count));
         if table.header == "[swarm]" {
@@ -194,6 +191,19 @@ fn hash_tables(scenario: &Scenario, keys: OldKeys<'_>) -> Digest {
     digest
 }
 
+/// Aerospike's defaults were safer than those of the server.
+pub(super) fn restore_old_defaults(table: &SectionSettings) -> Settings {
+    let mut settings = table.settings.clone();
+
+    if table.header == "[aerospike]" {
+        let mut old = Settings::default();
+        old.insert_setting("commit_to_device", SettingValue::Bool(true));
+        old.insert_setting("read_mode_sc", SettingValue::Text("linearize".to_owned()));
+        settings.add_missing(&old);
+    }
+    settings
+}
+
 impl OldKeys<'_> {
     fn hashes(self, table: &SectionSettings, key: &str, value: &SettingValue) -> bool {
         let name = format!("{}.{key}", table.header.trim_matches(['[', ']']));
@@ -204,6 +214,7 @@ impl OldKeys<'_> {
             // `old_search` turns off the checks that a version lacked.
             "check.health" | "check.restart" if self.version < 2 && is_off => false,
             "check.rules" if self.version < 3 && is_off => false,
+            "check.optional" => false,
             // The reader sets this default for a file with `clients.timeout`.
             "swarm.timeouts" if !is_written => is_off && self.version >= 2,
             name => {

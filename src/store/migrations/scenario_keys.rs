@@ -68,7 +68,12 @@ pub(in crate::store) fn upgrade_scenario(
     }
 
     let mut warnings = Vec::new();
-    if is_run_of_first_edition(root, age) {
+    let is_stored = is_stored_without_stamp(root, age);
+    if is_stored {
+        keep_keys_of_stored_run(root);
+    }
+
+    if is_run_of_first_edition(root, is_stored) {
         keep_first_edition(root);
     } else if let Some((key, value)) = root.get_key_value("edition")
         && read_count(value.get_ref()) == Some(1)
@@ -87,27 +92,45 @@ pub(in crate::store) fn upgrade_scenario(
     Ok(warnings)
 }
 
-fn is_run_of_first_edition(root: &DeTable<'_>, age: ScenarioAge) -> bool {
-    if root.contains_key("format") {
-        return false;
-    }
-
+fn is_stored_without_stamp(root: &DeTable<'_>, age: ScenarioAge) -> bool {
     // `shrink` has always ended its description in this way.
     let description = root
         .get("description")
         .and_then(|text| text.get_ref().as_str());
     let is_shrunk =
         description.is_some_and(|text| text.contains("The check `") && text.contains("` fails"));
-    let is_written_by_atropos = is_shrunk || age == ScenarioAge::Recorded;
 
+    !root.contains_key("format") && (is_shrunk || age == ScenarioAge::Recorded)
+}
+
+/// Sets the keys whose defaults were others in both editions.
+fn keep_keys_of_stored_run(root: &mut DeTable<'_>) {
+    let read_text = |value: Option<&DeValue<'_>>| value?.as_str().map(str::to_owned);
+
+    if read_text(root.get("protocol").map(Spanned::get_ref)).as_deref() == Some("aerospike") {
+        add_missing_key(root, "aerospike", "commit_to_device", "true");
+        if read_text(find_value(root, "aerospike", "mode")).as_deref() != Some("ap") {
+            add_missing_key(root, "aerospike", "read_mode_sc", "'linearize'");
+        }
+    }
+
+    if ["restart", "health", "drill"]
+        .iter()
+        .any(|key| find_value(root, "check", key).is_some())
+    {
+        add_missing_key(root, "check", "optional", "['restart', 'health', 'drill']");
+    }
+}
+
+fn is_run_of_first_edition(root: &DeTable<'_>, is_stored: bool) -> bool {
     // A search gives each seed another run than it did then, whatever the defaults are.
     let has_search = find_value(root, "swarm", "chance").is_some()
         || find_value(root, "swarm", "kinds").is_some();
     let pins_a_run = (root.contains_key("seed") || root.contains_key("expect")) && !has_search;
 
     match read_edition(root) {
-        Some(edition) => edition == 1 && (is_written_by_atropos || pins_a_run),
-        None => is_written_by_atropos,
+        Some(edition) => edition == 1 && (is_stored || pins_a_run),
+        None => is_stored,
     }
 }
 

@@ -181,7 +181,38 @@ fn named_check_of_health_must_be_judged() {
         "{text}"
     );
 
+    // A run without faults has no compaction either, so `health` asks for no limit.
     run_raft(true, "check.health = true", RUN).with(0);
+}
+
+#[test]
+fn checks_after_the_run_must_be_judged_unless_a_search_has_added_them() {
+    let slow = "network.latency = '20ms'\ncheck.drill = 'isolate-leader'";
+    let lost =
+        "faults = [{ kind = 'replace', target = 1, at = '1s', for = '1ms' }]\ncheck.health = true";
+
+    for (protocol, keys, key, check) in [
+        ("raft", slow, "drill", "drill"),
+        ("raft", lost, "health", "cost-after-heal"),
+        (
+            "aerospike",
+            "check.restart = true",
+            "restart",
+            "durable-state",
+        ),
+    ] {
+        let scenario = format!("protocol = '{protocol}'\nduration = '2s'\n{keys}");
+        let text = run(&scenario, RUN).with(3).unwrapped();
+        assert!(text.contains(&format!("{check}` was not judged")), "{text}");
+
+        let optional = format!("{scenario}\ncheck.optional = ['{key}']");
+        let text = run(&optional, RUN).with(0).unwrapped();
+        assert!(text.contains("not judged"), "{text}");
+    }
+
+    let search = "protocol = 'raft'\npreset = 'hell'\ncheck.restart = true";
+    let text = run(search, "run test.toml --verbose").out;
+    assert!(text.contains(r#"optional = ["health", "drill"]"#), "{text}");
 }
 
 #[test]

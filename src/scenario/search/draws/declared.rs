@@ -11,10 +11,11 @@ use crate::scenario::ProtocolSpec;
 use crate::scenario::decode::{Value, parse_default_value};
 use crate::scenario::sections::MAX_NODES;
 
-const CLAUSES: [&str; 13] = [
+const CLAUSES: [&str; 14] = [
     "values",
     "never",
     "chance",
+    "usual",
     "extreme",
     "lossy",
     "with",
@@ -119,6 +120,7 @@ impl ClauseReader<'_> {
                     draw.chance = chance;
                 }
             }
+            "usual" => draw.usual = Some(self.read_value(key, value)?),
             "extreme" => draw.is_extreme = read_as(KeyKind::Bool)? == SettingValue::Bool(true),
             "lossy" => draw.is_lossy = read_as(KeyKind::Bool)? == SettingValue::Bool(true),
             "with" => {

@@ -23,6 +23,7 @@ use crate::check::ConsistencyPromise;
 use crate::faults::is_clock_fault;
 use crate::scenario::checks::CHECK;
 use crate::scenario::decode::Decoder;
+use crate::scenario::search::swarm::Swarm;
 use crate::scenario::tables::Table;
 use crate::scenario::{CheckSettings, ProtocolSpec, Scenario, sections};
 use crate::workload::{self, TransactionConfig};
@@ -40,6 +41,8 @@ pub(crate) struct KeyDraw {
     /// The reason why no seed draws `values`, or any value if there are none.
     pub(crate) never: Option<String>,
     chance: Probability,
+    /// The value of the other seeds, if that is not the default.
+    pub(crate) usual: Option<SettingValue>,
     is_extreme: bool,
     is_lossy: bool,
     pub(crate) with: Settings,
@@ -77,6 +80,7 @@ impl KeyDraw {
             values,
             never: None,
             chance: Probability::new(USUAL_CHANCE).expect("the chance is a probability"),
+            usual: None,
             is_extreme: false,
             is_lossy: false,
             with: Settings::default(),
@@ -115,6 +119,21 @@ fn has_one_of(settings: &Settings, key: &str, values: &[SettingValue]) -> bool {
 }
 
 impl Decoder<'_> {
+    /// Makes the usual values of the search the defaults of the protocol's table `own`.
+    pub(in crate::scenario) fn adopt_usual_values(&mut self, swarm: &Swarm, own: &mut Settings) {
+        let written = self.tables.iter_mut();
+        let protocol = self.protocol.map_or_default(|protocol| protocol.name);
+        let written = written.filter(|table| Table::Protocol.has_header(&table.header, protocol));
+
+        for table in written.map(|table| &mut table.settings).chain([own]) {
+            for (key, value) in swarm.usual_values.iter() {
+                if !table.is_set_by_scenario(key) {
+                    table.set_default_value(key, value.clone());
+                }
+            }
+        }
+    }
+
     /// Call this function after the decoders of `[swarm]` and `[check]`.
     pub(in crate::scenario) fn prepare_draws(&mut self) -> Option<Arc<Draws>> {
         let protocol = self.protocol?;

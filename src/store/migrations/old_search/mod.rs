@@ -11,7 +11,7 @@ mod variations;
 
 use std::cell::Cell;
 
-use super::old_hash::{Variants, has_old_hash, list_variants};
+use super::old_hash::{Variants, has_old_hash, list_variants, restore_old_defaults};
 use super::scenario_keys::{
     add_missing_key, awaits_role, drop_old_keys, find_value, keep_first_edition, read_count,
     read_edition, select_variants,
@@ -197,6 +197,15 @@ impl OldReading {
             LAST_OLD_VERSION => create_scenario_for_seed(&scenario, seed.seed),
             version => draw_early_version(scenario.clone(), seed.seed, version),
         };
+
+        for table in run.tables_mut() {
+            table.settings = restore_old_defaults(table);
+
+            if table.header == "[aerospike]" && table.settings.text("mode").as_deref() == Some("ap")
+            {
+                table.settings.remove_setting("read_mode_sc");
+            }
+        }
 
         if self.edition == 1 {
             let faults = run
