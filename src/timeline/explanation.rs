@@ -65,6 +65,8 @@ pub(super) struct Explanation<'a> {
     pub(super) suspects: Vec<HostFile>,
     /// The lane and the time of the restart that has shown the likeliest damage of a crash.
     pub(super) damaged_start: Option<(usize, SimTime)>,
+    /// The lane of the host whose server has ended, if that is the failure.
+    pub(super) ended_host: Option<usize>,
 }
 
 pub(super) struct Sentence {
@@ -73,6 +75,8 @@ pub(super) struct Sentence {
     /// The page marks the subject of a numbered sentence with its number.
     pub(super) number: Option<usize>,
     pub(super) text: String,
+    /// The same without its quotation, for a short report.
+    pub(super) brief: Option<String>,
     pub(super) subject: Option<Subject>,
     pub(super) weight: Weight,
 }
@@ -82,6 +86,8 @@ pub(super) struct Sentence {
 pub(super) enum Weight {
     /// The sentence only describes the situation.
     Background,
+    /// An item of a list that begins with the likeliest cause, so that its end goes first.
+    Ranked,
     Usual,
     Essential,
 }
@@ -116,6 +122,7 @@ impl<'a> Explanation<'a> {
             blamed_fault: None,
             suspects: Vec::new(),
             damaged_start: None,
+            ended_host: None,
         };
 
         if let Some(violation) = &operations.violation {
@@ -374,9 +381,17 @@ impl<'a> Explanation<'a> {
             depth,
             number: None,
             text,
+            brief: None,
             subject,
             weight: Weight::Usual,
         });
+    }
+
+    /// Gives the last sentence a shorter form.
+    pub(super) fn abridge(&mut self, brief: &str) {
+        if let Some(sentence) = self.sentences.last_mut() {
+            sentence.brief = Some(escape_control_characters(brief));
+        }
     }
 
     /// Marks the sentences from the index `first` on, unless they have the cause.

@@ -11,26 +11,41 @@ use crate::run::{CheckResult, Outcome};
 const MAX_LINES: usize = 20;
 /// Above this height, even the steps that may belong to the cause give way.
 const MAX_LINES_OF_CAUSE: usize = 26;
+/// A longer message of the check takes its further lines from the explanation, up to half of it.
+const USUAL_LINES_OF_CLAIM: usize = 6;
 /// A shorter text would not repay the line that says so.
 const MIN_SAVED_LINES: usize = 4;
 const OMISSION: &str = "…";
 
 impl Explanation<'_> {
-    /// Omits the background, then the earliest items of the longest lists, and then the longest sentences.
-    /// The operations, the likeliest cause and the output of servers stay. `width` is that of the terminal.
+    /// Omits the background, long quotations, the minor items of the longest lists, and then the longest
+    /// sentences. The operations and the likeliest cause stay. `width` is that of the terminal.
     pub(super) fn fit_to_screen(&mut self, width: usize, outcome: &Outcome) {
-        let measure = |sentence: &Sentence| {
-            let line = format!("{}{}", "  ".repeat(sentence.depth + 1), sentence.text);
-            wrap_text(&line, width).lines().count()
-        };
+        let measure = |sentence: &Sentence| count_lines(&sentence.text, sentence.depth, width);
         let mut heights = Vec::from_iter(self.sentences.iter().map(measure));
 
+        let claim = outcome.violation().and_then(|check| check.detail.as_ref());
+        let claim = claim.filter(|_| self.recording.has_servers);
+        let claim = claim.map_or(0, |text| count_lines(text, 0, width));
+        let taken = claim.saturating_sub(USUAL_LINES_OF_CLAIM);
+        let [max_lines, max_lines_of_cause] =
+            [MAX_LINES, MAX_LINES_OF_CAUSE].map(|lines| lines - taken.min(lines / 2));
+
         let whole: usize = heights.iter().sum();
-        if whole <= MAX_LINES {
+        if whole <= max_lines {
             return;
         }
         for (height, sentence) in heights.iter_mut().zip(&self.sentences) {
             *height *= usize::from(sentence.weight != Weight::Background);
+        }
+
+        // A quotation of one line is worth more than the last items of a list.
+        let mut briefs = Vec::new();
+        for (index, sentence) in self.sentences.iter().enumerate() {
+            if let Some(brief) = sentence.brief.as_ref().filter(|_| heights[index] > 1) {
+                heights[index] = count_lines(brief, sentence.depth, width);
+                briefs.push(index);
+            }
         }
 
         // The steps of a server are its damages, and those of a final state were each chosen as a cause.
@@ -38,13 +53,12 @@ impl Explanation<'_> {
         let keeps_steps =
             self.recording.has_servers || outcome.violation().is_some_and(is_of_final_state);
 
-        while heights.iter().sum::<usize>() > MAX_LINES
+        while heights.iter().sum::<usize>() > max_lines
             && let Some(omitted) = self.choose_omission(&heights, keeps_steps)
         {
             heights[omitted].fill(0);
         }
-        while heights.iter().sum::<usize>() > MAX_LINES_OF_CAUSE
-            && !self.recording.has_servers
+        while heights.iter().sum::<usize>() > max_lines_of_cause
             && let Some(omitted) = self.choose_longest_sentence(&heights)
         {
             heights[omitted].fill(0);
@@ -52,6 +66,12 @@ impl Explanation<'_> {
         if whole - heights.iter().sum::<usize>() < MIN_SAVED_LINES {
             return;
         }
+
+        for index in briefs {
+            let sentence = &mut self.sentences[index];
+            sentence.text = sentence.brief.take().unwrap_or_default();
+        }
+        self.omit_empty_lists(&mut heights);
 
         // A list without its heading needs no mark.
         let mut has_mark = false;
@@ -71,6 +91,17 @@ impl Explanation<'_> {
         self.add(0, "--verbose has all steps.".to_owned(), None);
     }
 
+    fn omit_empty_lists(&self, heights: &mut [usize]) {
+        for list in self.split_at_depth(0, 0..self.sentences.len()) {
+            let items = &heights[list.start + 1..list.end];
+            let heading = &self.sentences[list.start];
+
+            if heading.text.ends_with(':') && items.iter().all(|height| *height == 0) {
+                heights[list.start] = 0;
+            }
+        }
+    }
+
     /// Returns an item with its details, or only these. A height of 0 marks an earlier omission.
     fn choose_omission(&self, heights: &[usize], keeps_steps: bool) -> Option<Range<usize>> {
         let items = self.split_at_depth(1, 0..self.sentences.len());
@@ -87,11 +118,16 @@ impl Explanation<'_> {
             let mut items = self.split_at_depth(1, list.clone());
             items.retain(|item| heights[item.start] > 0);
 
-            // The last item is the nearest to the failure.
+            let is_ranked =
+                |item: &&Range<usize>| self.sentences[item.start].weight == Weight::Ranked;
+            let least = items.iter().skip(1).rfind(is_ranked).cloned();
+
+            // In other lists, the last item is the nearest to the failure.
             items.pop();
             let mut items = items.into_iter();
-            let first = items.find(|item| self.is_optional(item.start, &list, keeps_steps))?;
-            Some((heights[list].iter().sum::<usize>(), first))
+            let omitted = least
+                .or_else(|| items.find(|item| self.is_optional(item.start, &list, keeps_steps)))?;
+            Some((heights[list].iter().sum::<usize>(), omitted))
         };
 
         let lists = self.split_at_depth(0, 0..self.sentences.len());
@@ -172,11 +208,15 @@ impl Explanation<'_> {
         match sentence.subject {
             _ if sentence.number.is_some() || sentence.weight == Weight::Essential => false,
             Some(Subject::Step(_)) if keeps_steps => false,
-            Some(Subject::Fault(_)) if self.recording.has_servers => false,
             Some(Subject::Step(step)) => cause.is_none_or(|at| steps[at].lane != steps[step].lane),
             Some(Subject::Fault(fault)) => self.blamed_fault != Some(fault),
             Some(Subject::Message(_)) => true,
             Some(Subject::Operation(_)) | None => false,
         }
     }
+}
+
+fn count_lines(text: &str, depth: usize, width: usize) -> usize {
+    let line = format!("{}{text}", "  ".repeat(depth + 1));
+    usize::from(!text.is_empty()) * wrap_text(&line, width).lines().count()
 }

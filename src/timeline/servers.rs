@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use super::damage_trial::HostFile;
-use super::explanation::{Explanation, Subject, format_time, quote};
+use super::explanation::{Explanation, Subject, Weight, format_time, quote};
 use super::operations::PlacedOperation;
 use super::recording::{Delivery, Message, Observation, Recording};
 use crate::base::long_text::escape_terminal_controls;
@@ -235,6 +235,7 @@ impl Explanation<'_> {
 
         let text = format!("The client sent {} to {name}.", quote(&request.text));
         self.add(2, text, Some(Subject::Message(asked)));
+        self.abridge("");
 
         let is_from_peer = |message: &Message| {
             message.to == host
@@ -243,9 +244,8 @@ impl Explanation<'_> {
                 && (request.ended..=answer.sent).contains(&message.ended)
         };
         let is_alone = recording.nodes > 1 && !recording.messages.iter().any(is_from_peer);
-        let text = format!(
-            "{name} answered {} at {}{}.",
-            quote(&recording.messages[answered].text),
+        let when = format!(
+            "at {}{}.",
             format_time(answer.sent),
             if is_alone {
                 ", without waiting for another node"
@@ -253,7 +253,10 @@ impl Explanation<'_> {
                 ""
             }
         );
+        let answer = quote(&recording.messages[answered].text);
+        let text = format!("{name} answered {answer} {when}");
         self.add(2, text, Some(Subject::Message(answered)));
+        self.abridge(&format!("{name} answered {when}"));
 
         for peer in 0..recording.nodes {
             self.explain_lost_data(host, peer, request.ended);
@@ -282,6 +285,13 @@ impl Explanation<'_> {
         let earlier = damage.partition_point(|(report, _)| recording.find_time(report) < since);
         damage.rotate_left(earlier);
 
+        // Without a clue, the host that has given the impossible result is the likeliest one.
+        let last = self.contradicting.last();
+        let answer = last.and_then(|index| recording.find_answer(&self.operations.list[*index]));
+        if let Some((_, answer)) = answer {
+            damage.sort_by_key(|(report, _)| recording.find_observer(report) != answer.from);
+        }
+
         let ranked = recording.rank_damage(&damage, first, until);
         self.keep_suspects(&ranked);
         self.damaged_start = ranked.first().and_then(|one| recording.locate_damage(one));
@@ -291,6 +301,7 @@ impl Explanation<'_> {
 
         // The message about a server that has ended already quotes the damage.
         if is_end_of_server {
+            self.ended_host = self.focus.map(|(_, step)| recording.steps[step].lane);
             let steps = damage.iter().map(|(report, _)| report.origin.released_in);
             self.steps.extend(steps);
         } else {
@@ -331,8 +342,12 @@ impl Explanation<'_> {
         };
 
         self.add(0, "Damage to files, as of each restart:".to_owned(), None);
-        for &RankedDamage { report, clue, .. } in ranked.iter().take(shown) {
-            self.quote_observation(report);
+        for (rank, &RankedDamage { report, clue, .. }) in ranked.iter().enumerate().take(shown) {
+            let weight = match rank {
+                0 => Weight::Essential,
+                _ => Weight::Ranked,
+            };
+            self.quote_observation(report, weight);
 
             let text = match clue {
                 Some(Clue::LostWrite(at)) => format!(
@@ -373,17 +388,16 @@ impl Explanation<'_> {
         let arrival = arrival.map_or(String::new(), |(_, message)| {
             format!(" No data got through until {}.", format_time(message.ended))
         });
-        let text = format!(
-            "Its next data for {} was lost ({why}): {}.{arrival}",
-            recording.label_lane(peer),
-            quote(&next.text)
-        );
+        let peer = recording.label_lane(peer);
+        let loss = format!("Its next data for {peer} was lost ({why})");
+        let text = format!("{loss}: {}.{arrival}", quote(&next.text));
         self.add(2, text, Some(Subject::Message(index)));
+        self.abridge(&format!("{loss}."));
         Some(())
     }
 
     /// Shows the lines that name a failure, and then the first ones from `since` on, or else the last
-    /// ones. Among too many lines, those of the `suspect` host are preferred.
+    /// ones. Those of the `suspect` host come first.
     fn list_unusual_log_lines(
         &mut self,
         healthy: &HealthyLog,
@@ -401,9 +415,7 @@ impl Explanation<'_> {
             lines.drain(..lines.len().saturating_sub(room));
         }
 
-        let shown = lines.len().min(room);
         lines.sort_by_key(is_other_host);
-        lines[..shown].sort_by_key(|line| recording.find_time(line));
 
         listed.extend(lines);
         self.list_observations("A run without faults logs no lines like these:", &listed);
@@ -439,12 +451,19 @@ impl Explanation<'_> {
         }
 
         for observation in observations.iter().take(MAX_LINES) {
-            self.quote_observation(observation);
+            // The message about a server that has ended already quotes its last lines.
+            let is_quoted = self.ended_host == Some(self.recording.find_observer(observation))
+                && self.failed_at == Some(self.recording.find_time(observation));
+            let weight = match is_quoted {
+                true => Weight::Background,
+                false => Weight::Ranked,
+            };
+            self.quote_observation(observation, weight);
         }
         self.count_omitted_lines(observations.len(), MAX_LINES);
     }
 
-    fn quote_observation(&mut self, observation: &Observation) {
+    fn quote_observation(&mut self, observation: &Observation, weight: Weight) {
         let recording = self.recording;
         let text = format!(
             "{} at {}: {}",
@@ -453,12 +472,14 @@ impl Explanation<'_> {
             observation.text
         );
         self.add(1, text, Some(Subject::Step(observation.origin.released_in)));
+        self.weigh(self.sentences.len() - 1, weight);
     }
 
     fn count_omitted_lines(&mut self, all: usize, shown: usize) {
         if let Some(rest @ 1..) = all.checked_sub(shown) {
             let rest = pluralize(rest as u64, "more line is", "more lines are");
             self.add(1, format!("{rest} in the logs."), None);
+            self.weigh(self.sentences.len() - 1, Weight::Background);
         }
     }
 }

@@ -7,7 +7,7 @@ use std::fmt;
 use std::rc::Rc;
 
 use super::client::ClientPool;
-use super::stderr_tail::StderrTail;
+use super::stderr_tail::{StderrTail, count_fitting_lines};
 use crate::base::keys::CheckSpec;
 use crate::base::long_text::escape_terminal_controls;
 use crate::base::{NodeId, SimTime};
@@ -235,7 +235,7 @@ impl ProgramMonitor {
 
     /// Returns lines that follow one about `node`, or nothing.
     fn describe_damage(&self, node: NodeId) -> String {
-        const MAX_DAMAGES: usize = 8;
+        const MAX_ROWS: usize = 6;
 
         let hosts = self.records.borrow().hosts.clone();
         let tail = &self.tails[node.index()];
@@ -244,17 +244,19 @@ impl ProgramMonitor {
         damages.dedup_by_key(|damage| &damage.text);
         damages.sort_by_cached_key(|damage| Reverse(tail.find_mention(damage)));
 
+        let shown = count_fitting_lines(damages.iter().map(|damage| &damage.text), MAX_ROWS);
+
         let mut text = String::new();
         if !damages.is_empty() {
             text += &format!("\nthe damage to its files, as of its start at {at}:");
         }
-        for damage in damages.iter().take(MAX_DAMAGES) {
+        for damage in damages.iter().take(shown) {
             text += &format!("\n| {}", damage.text);
         }
-        if damages.len() > MAX_DAMAGES {
+        if damages.len() > shown {
             text += &format!(
                 "\n| and {} more: see {}.log",
-                damages.len() - MAX_DAMAGES,
+                damages.len() - shown,
                 hosts.name_files(node)
             );
         }

@@ -16,6 +16,11 @@ const MAX_FRAMES: usize = 3;
 const MAX_CHARACTERS: usize = 200;
 const MAX_ALARMS: usize = 32;
 const MAX_QUOTED_ALARMS: usize = 4;
+/// The rows of a terminal that a quotation may fill, and the share of its alarms. The log has the rest.
+const MAX_ROWS: usize = 17;
+const MAX_ROWS_OF_ALARMS: usize = 7;
+/// A row of 100 columns also has the indentation, and ends after a word.
+const CHARACTERS_OF_ROW: usize = 88;
 /// A line for each of many damaged files must leave room for the cause that follows.
 const MAX_ALARMS_OF_FORM: usize = 2;
 /// A program that has gone on for longer has survived the failure that it named.
@@ -139,8 +144,13 @@ impl StderrTail {
 
     /// Puts `damage` between the lines that name a failure and the last lines.
     pub(super) fn quote_around(&self, failure: &str, damage: &str) -> String {
-        let alarms = self.list_alarms();
-        let last_lines = self.list_lines();
+        let mut alarms = self.list_alarms();
+        alarms.truncate(count_fitting_lines(alarms.iter(), MAX_ROWS_OF_ALARMS));
+
+        let taken = alarms.iter().copied().chain(damage.lines()).map(count_rows);
+        let room = MAX_ROWS.saturating_sub(taken.sum());
+        let mut last_lines = self.list_lines();
+        last_lines.drain(..last_lines.len() - count_fitting_lines(last_lines.iter().rev(), room));
 
         let is_omitted = alarms.iter().any(|line| !last_lines.contains(line));
         let is_late =
@@ -204,6 +214,20 @@ impl StderrTail {
         lines.extend(self.last.iter().map(String::as_str));
         lines
     }
+}
+
+/// Counts the first `lines` that fit into `rows`, but at least one.
+pub(super) fn count_fitting_lines(lines: impl Iterator<Item: AsRef<str>>, rows: usize) -> usize {
+    let mut filled = 0;
+    let fitting = lines.enumerate().take_while(|(index, line)| {
+        filled += count_rows(line.as_ref());
+        *index == 0 || filled <= rows
+    });
+    fitting.count()
+}
+
+fn count_rows(line: &str) -> usize {
+    line.chars().count().div_ceil(CHARACTERS_OF_ROW)
 }
 
 fn shorten_line(line: &str) -> String {

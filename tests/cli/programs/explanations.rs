@@ -16,7 +16,8 @@ fn run_script(script: &str, faults: &str) -> String {
     let folder = create_ready_store(1, &servers, faults);
 
     // A crash can also keep all changes.
-    let mut runs = (0..8).map(|seed| folder.atropos(&format!("run test.toml --seed {seed}")));
+    let mut runs =
+        (0..8).map(|seed| folder.atropos(&format!("run test.toml --seed {seed} --verbose")));
     let failed = runs.find(|run| run.code != Some(0));
     failed.expect("a seed fails").with(1).unwrapped()
 }

@@ -498,10 +498,33 @@ fn explanation_prefers_the_lines_of_the_answering_host() {
         .atropos(&format!("run test.toml {changes}"))
         .with(1)
         .unwrapped();
-    assert!(
-        text.contains(": clue") && text.contains("more lines are in the logs"),
-        "{text}"
-    );
+    assert!(text.contains(": clue"), "{text}");
+}
+
+#[test]
+fn report_of_a_noisy_server_fits_a_screen() {
+    let noise = "for a in a b c d e f; do for b in a b c d e; do \
+                 echo error $a$b $(seq -s \" $a$b\" 50); done; done";
+    let damage = "for f in a b c d e f g h i j; do seq 9 >early-$f; done";
+    let crash = describe_fault("crash", "target = 0; at = '600ms'; for = '1ms'");
+
+    for (end, cause) in [
+        ("", "of `data/set.log`"),
+        ("echo FATAL: no way; exit 1;", "FATAL: no way"),
+    ] {
+        let script = format!(
+            "if [ -e started ]; then {noise}; {end} else touch started; sync; {damage}; fi; \
+             exec $1 serve no-sync"
+        );
+        let servers = format!(
+            "processes = ['sh server.sh {{{{ bin }}}}']\nfiles.'server.sh' = '''\n{script}\n'''"
+        );
+        let folder = create_ready_store(1, &servers, &crash);
+
+        let brief = folder.atropos("run test.toml").with(1);
+        assert!(brief.out.lines().count() <= 56, "{}", brief.out);
+        assert!(brief.unwrapped().contains(cause), "{}", brief.out);
+    }
 }
 
 #[test]
@@ -512,7 +535,10 @@ fn explanation_has_earlier_damage_after_that_of_the_operation() {
     let faults = crash("200ms") + &crash("990ms");
     let folder = create_ready_store(1, &format!("processes = [\"sh -c '{script}'\"]"), &faults);
 
-    let text = folder.atropos("run test.toml").with(1).unwrapped();
+    let text = folder
+        .atropos("run test.toml --verbose")
+        .with(1)
+        .unwrapped();
     let (_, later) = text.split_once("of `data/set.log`").unwrap();
     assert!(later.contains("of `data/early-"), "{text}");
 }
