@@ -9,15 +9,20 @@ use std::rc::Rc;
 use super::forms::{expand_service, locate};
 use super::keys::{TOP_KEYS, describe_unknown_key};
 use super::variables::{Variable, Variables};
-use super::yaml::{Node, Value, parse};
+use super::yaml::{BYTES_OF_NODE, Node, Value, parse};
 use super::{Place, Problem};
 use crate::base::decode_text;
 use crate::base::keys::quote_input;
+use crate::guest::ExpansionBudget;
 use crate::history::suggest_valid_names;
 
 /// Files can include or extend each other in a circle.
 const MAX_DEPTH: usize = 20;
 const MAX_FILE_BYTES: u64 = 16 << 20;
+/// A small file costs its system calls, and files can include each other many times.
+const MIN_COST_OF_FILE: usize = 4 << 10;
+/// Each service looks at the links of all others.
+const MAX_SERVICES: usize = 1_000;
 
 pub(super) struct Project {
     pub(super) name: String,
@@ -52,6 +57,9 @@ impl Project {
         (loader.variables.known).insert("COMPOSE_PROJECT_NAME".to_owned(), own);
 
         let root = loader.load_files(files, 0)?;
+        if let Some((_, last)) = root.list_entries("services")?.get(MAX_SERVICES) {
+            return Err((last.place).complain(format!("expected at most {MAX_SERVICES} services")));
+        }
         let variables = loader.variables;
 
         let of_variable = variables
@@ -100,7 +108,7 @@ impl Loader<'_> {
         };
 
         for file in files {
-            for mut own in parse_file(file)?
+            for mut own in parse_file(file, &ExpansionBudget::default())?
                 .iter()
                 .filter_map(|root| root.find("name").cloned())
             {
@@ -130,7 +138,7 @@ impl Loader<'_> {
         let mut merged: Option<Node> = None;
 
         for file in files {
-            for mut root in parse_file(file)? {
+            for mut root in parse_file(file, &self.variables.budget)? {
                 let folder = self.folder.clone();
                 self.expand(&mut root, &folder)?;
                 self.apply_extensions(&mut root, &folder, depth)?;
@@ -195,25 +203,27 @@ impl Loader<'_> {
                 .complain("these services extend each other in a circle"));
         }
 
+        let (mut other, other_folder);
         let (root, folder) = match link.find_text("file")? {
             Some(file) => {
                 let file = PathBuf::from(locate(file, folder));
-                let mut other = parse_file(&file)
+                other = parse_file(&file, &self.variables.budget)
                     .map_err(|problem| refer_to(&link, problem))?
                     .swap_remove(0);
 
-                let folder = file.with_file_name("");
-                self.expand(&mut other, &folder)?;
-                (other, folder)
+                other_folder = file.with_file_name("");
+                self.expand(&mut other, &other_folder)?;
+                (&other, &*other_folder)
             }
-            None => (root.clone(), folder.to_owned()),
+            None => (root, folder),
         };
 
         let name = link.find("service").unwrap_or(&link).read_text()?;
-        let base = find_service(&root, name, &link.place)?.clone();
+        let base = find_service(root, name, &link.place)?;
+        let base = base.copy(&self.variables.budget, &link.place)?;
         Ok(merge(
             "",
-            self.extend(base, (&root, &folder), depth + 1)?,
+            self.extend(base, (root, folder), depth + 1)?,
             service,
         ))
     }
@@ -243,6 +253,9 @@ impl Loader<'_> {
             let named = locate_all(link.find("env_file"))?;
             let folder = locate_all(link.find("project_directory"))?;
 
+            let Variables { known, budget, .. } = &self.variables;
+            (budget.spend(known.len() * BYTES_OF_NODE)).map_err(|why| link.place.complain(why))?;
+
             let mut loader = Loader {
                 variables: self.variables.clone(),
                 folder: folder
@@ -265,7 +278,7 @@ impl Loader<'_> {
 }
 
 /// Returns the text of a file as people save it.
-pub(super) fn read_file(path: &Rc<Path>) -> Result<String, Problem> {
+pub(super) fn read_file(path: &Rc<Path>, budget: &ExpansionBudget) -> Result<String, Problem> {
     let place = Place {
         file: Rc::clone(path),
         line: 0,
@@ -276,17 +289,20 @@ pub(super) fn read_file(path: &Rc<Path>) -> Result<String, Problem> {
         File::open(path).and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes));
     match read {
         Ok(size) if size as u64 > MAX_FILE_BYTES => {
-            Err(place.complain("the file has more than 16 MiB"))
+            let limit = MAX_FILE_BYTES >> 20;
+            Err(place.complain(format!("the file has more than {limit} MiB")))
         }
-        Ok(_) => decode_text(&bytes).map_err(|why| place.complain(why)),
+        Ok(size) => (budget.spend(size.max(MIN_COST_OF_FILE)))
+            .map_err(|why| place.complain(why))
+            .and_then(|()| decode_text(&bytes).map_err(|why| place.complain(why))),
         Err(error) => Err(place.complain(format!("cannot read the file: {error}"))),
     }
 }
 
 /// Returns at least one document.
-fn parse_file(path: &Path) -> Result<Vec<Node>, Problem> {
+fn parse_file(path: &Path, budget: &ExpansionBudget) -> Result<Vec<Node>, Problem> {
     let file = Rc::from(path);
-    let documents = parse(&read_file(&file)?, &file)?;
+    let documents = parse(&read_file(&file, budget)?, &file, budget)?;
 
     match documents.is_empty() {
         true => Err(Place { file, line: 0 }.complain("the file is empty: expected `services`")),
@@ -307,11 +323,10 @@ pub(super) fn find_service<'a>(
     name: &str,
     place: &Place,
 ) -> Result<&'a Node, Problem> {
-    let all = root.list_entries("services")?;
-    let found = all.iter().find(|(own, _)| *own == name);
+    let all = root.find("services").map(Node::read_map).transpose()?;
 
-    found.map(|(_, service)| *service).ok_or_else(|| {
-        let names = Vec::from_iter(all.iter().map(|(name, _)| name.as_str()));
+    all.and_then(|all| all.get(name)).ok_or_else(|| {
+        let names = Vec::from_iter(all.into_iter().flat_map(BTreeMap::keys).map(String::as_str));
         place.complain(format!(
             "{} is no service: {}",
             quote_input(name),
@@ -334,10 +349,11 @@ fn merge(key: &str, earlier: Node, later: Node) -> Node {
             }
             Value::Map(all)
         }
-        (Value::List(all), Value::List(more))
+        (Value::List(mut all), Value::List(more))
             if !["command", "entrypoint", "test"].contains(&key) =>
         {
-            Value::List([all, more].concat())
+            all.extend(more);
+            Value::List(all)
         }
         (value @ Value::Map(_), Value::Null) => value,
         (_, value) => value,

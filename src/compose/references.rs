@@ -121,7 +121,7 @@ impl<'a> References<'a> {
         for (variable, place) in &self.uses.copied {
             if let Some(Origin { name, .. }) = &variable.origin
                 && variable.value.chars().count() >= MIN_MASKED_CHARACTERS
-                && scenario.contains(&variable.value)
+                && scenario.contains(&*variable.value)
             {
                 warnings.push(place.complain(format!(
                     "the scenario has the value of `{name}`, because this key cannot refer to a variable"
@@ -145,7 +145,7 @@ impl<'a> References<'a> {
             if let Some(name) = variable.origin.as_ref().and_then(|own| self.names.get(own))
                 && values
                     .get(name)
-                    .is_some_and(|value| *value != variable.value)
+                    .is_some_and(|value| **value != *variable.value)
             {
                 warnings.push(place.complain(format!(
                     "a run gives `{name}` another value than Compose, because several files define a \

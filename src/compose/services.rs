@@ -62,6 +62,10 @@ pub(super) struct Converter<'a> {
     pub(super) folder: &'a Path,
     pub(super) warnings: Vec<Problem>,
     pub(super) refusals: Vec<Problem>,
+    /// For each service, the conditions under which others wait for it.
+    conditions: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    /// The known results of `list_awaited_services`. Their number of paths can double with each service.
+    awaited: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The error has all that the user must change.
@@ -71,7 +75,10 @@ pub(super) fn convert(project: &Project, folder: &Path) -> Result<System, Vec<Pr
         folder,
         warnings: Vec::new(),
         refusals: Vec::new(),
+        conditions: BTreeMap::new(),
+        awaited: BTreeMap::new(),
     };
+    (converter.collect_conditions()).map_err(|problem| vec![problem])?;
 
     let mut services = Vec::new();
     let mut places = Vec::new();
@@ -152,7 +159,7 @@ impl<'a> Converter<'a> {
     }
 
     fn convert_service(&mut self, name: &str, node: &Node) -> Result<Service, Problem> {
-        let conditions = self.list_conditions_on(name)?;
+        let conditions = self.conditions.get(name).cloned().unwrap_or_default();
         let read_words = |key| node.find(key).map(Node::read_texts).transpose();
 
         let mut service = Service {
@@ -333,27 +340,29 @@ impl<'a> Converter<'a> {
         Ok(all)
     }
 
-    fn list_conditions_on(&self, name: &str) -> Result<BTreeSet<&'a str>, Problem> {
-        let mut conditions = BTreeSet::new();
-
+    /// The conversion of a service reports the mistakes in its dependencies.
+    fn collect_conditions(&mut self) -> Result<(), Problem> {
         for (_, node) in self.list_services()? {
-            let own = self.list_dependencies(node)?.into_iter();
-            conditions.extend(
-                own.filter(|(other, _)| *other == name)
-                    .map(|(_, condition)| condition),
-            );
+            for (name, condition) in self.list_dependencies(node).unwrap_or_default() {
+                self.conditions.entry(name).or_default().insert(condition);
+            }
         }
-        Ok(conditions)
+        Ok(())
     }
 
     /// In a scenario, `depends_on` waits for all that a service has. So to wait only for the start of
     /// one with a health check, a service waits for what that one waits for. `way` has led to `node`.
     fn list_awaited_services(
-        &self,
+        &mut self,
         node: &Node,
         way: &mut Vec<String>,
     ) -> Result<BTreeSet<String>, Problem> {
-        let own = find_service(&self.project.root, &way[way.len() - 1], &node.place)?;
+        let last = way[way.len() - 1].clone();
+        if let Some(known) = self.awaited.get(&last) {
+            return Ok(known.clone());
+        }
+
+        let own = find_service(&self.project.root, &last, &node.place)?;
         let mut awaited = BTreeSet::new();
 
         for (name, condition) in self.list_dependencies(own)? {
@@ -364,7 +373,7 @@ impl<'a> Converter<'a> {
                 )));
             }
 
-            let others = self.list_conditions_on(name)?;
+            let others = &self.conditions[name];
             if condition != STARTED || others.iter().all(|other| *other == STARTED) {
                 awaited.insert(name_service(name));
                 continue;
@@ -374,6 +383,8 @@ impl<'a> Converter<'a> {
             awaited.extend(self.list_awaited_services(node, way)?);
             way.pop();
         }
+
+        self.awaited.insert(last, awaited.clone());
         Ok(awaited)
     }
 

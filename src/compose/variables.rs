@@ -11,7 +11,7 @@ use std::rc::Rc;
 use super::project::read_file;
 use super::yaml::{Node, Value};
 use super::{Place, Problem};
-use crate::guest::{FileFormat, VariableFile, expand_variables, list_definitions};
+use crate::guest::{ExpansionBudget, FileFormat, VariableFile, expand_variables, list_definitions};
 
 /// Unicode reserves both marks for the use within a program.
 pub(super) const MARK: char = '\u{fdd0}';
@@ -21,8 +21,9 @@ pub(super) const UNQUOTED_MARK: char = '\u{fdd1}';
 #[derive(Clone, Default)]
 pub(super) struct Variables {
     pub(super) known: BTreeMap<String, Variable>,
-    /// Included projects share the list.
+    /// Included projects share these two.
     pub(super) uses: Rc<RefCell<Uses>>,
+    pub(super) budget: Rc<ExpansionBudget>,
 }
 
 #[derive(Default)]
@@ -35,7 +36,7 @@ pub(super) struct Uses {
 
 #[derive(Clone)]
 pub(super) struct Variable {
-    pub(super) value: String,
+    pub(super) value: Rc<str>,
     /// `None` if Compose itself defines the value.
     pub(super) origin: Option<Origin>,
     /// The variables from elsewhere that its definition uses.
@@ -52,7 +53,7 @@ pub(super) struct Origin {
 impl Variable {
     pub(super) fn new(value: String, origin: Option<Origin>) -> Self {
         Variable {
-            value,
+            value: value.into(),
             origin,
             inputs: BTreeSet::new(),
         }
@@ -72,12 +73,12 @@ impl Variables {
 
         Variables {
             known: shell.collect(),
-            uses: Rc::default(),
+            ..Variables::default()
         }
     }
 
-    pub(super) fn find_value(&self, name: &str) -> Option<&String> {
-        self.known.get(name).map(|variable| &variable.value)
+    pub(super) fn find_value(&self, name: &str) -> Option<&str> {
+        self.known.get(name).map(|variable| &*variable.value)
     }
 
     /// Those of the shell precede those of the `files`.
@@ -100,7 +101,7 @@ impl Variables {
     /// Returns a placeholder. An empty value hides nothing, and selects defaults, so it stays.
     pub(super) fn refer_to(&self, variable: &Variable, place: &Place) -> String {
         if variable.origin.is_none() || variable.value.is_empty() {
-            return variable.value.clone();
+            return variable.value.to_string();
         }
 
         let referred = &mut self.uses.borrow_mut().referred;
@@ -128,9 +129,9 @@ impl Variables {
 
                     let copied = &mut self.uses.borrow_mut().copied;
                     copied.push((variable.clone(), place.clone()));
-                    Some(variable.value.clone())
+                    Some(variable.value.to_string())
                 };
-                *text = expand(text, &mut find, place, warnings)?;
+                *text = self.expand(text, &mut find, place, warnings)?;
             }
             Value::List(items) => {
                 for item in items {
@@ -162,7 +163,7 @@ impl Variables {
             format,
         });
 
-        let definitions = list_definitions(&read_file(path)?, format);
+        let definitions = list_definitions(&read_file(path, &self.budget)?, format);
         for definition in definitions.map_err(|(line, why)| locate(line).complain(why))? {
             let name = definition.name;
             let Some(template) = definition.template else {
@@ -175,22 +176,39 @@ impl Variables {
                 let input = self.known.get(name).or(defined.get(name))?;
                 let origins = input.inputs.iter().chain(&input.origin);
                 inputs.extend(origins.filter(|one| one.file != file).cloned());
-                Some(input.value.clone())
+                Some(input.value.to_string())
             };
-            let value = expand(&template, &mut find, &locate(definition.line), warnings)?;
+            let value = self.expand(&template, &mut find, &locate(definition.line), warnings)?;
 
             let origin = Some(Origin {
                 name: name.clone(),
                 file: file.clone(),
             });
             let variable = Variable {
-                value,
+                value: value.into(),
                 origin,
                 inputs,
             };
             defined.insert(name, variable);
         }
         Ok(())
+    }
+
+    fn expand(
+        &self,
+        template: &str,
+        find: &mut dyn FnMut(&str) -> Option<String>,
+        place: &Place,
+        warnings: &mut Vec<Problem>,
+    ) -> Result<String, Problem> {
+        let expanded = expand_variables(template, find, &self.budget);
+        let (text, unset) = expanded.map_err(|why| place.complain(why))?;
+
+        for name in unset {
+            let message = format!("the variable `{name}` is not set, and so is empty");
+            warnings.push(place.complain(message));
+        }
+        Ok(text)
     }
 }
 
@@ -205,18 +223,4 @@ fn becomes_template(path: &[&str], text: &str) -> bool {
         | ["configs" | "secrets", _, "content"] => true,
         _ => false,
     }
-}
-
-fn expand(
-    template: &str,
-    find: &mut dyn FnMut(&str) -> Option<String>,
-    place: &Place,
-    warnings: &mut Vec<Problem>,
-) -> Result<String, Problem> {
-    let (text, unset) = expand_variables(template, find).map_err(|why| place.complain(why))?;
-
-    for name in unset {
-        warnings.push(place.complain(format!("the variable `{name}` is not set, and so is empty")));
-    }
-    Ok(text)
 }

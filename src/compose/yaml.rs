@@ -10,9 +10,10 @@ use yaml_rust2::scanner::TScalarStyle;
 
 use super::{Place, Problem};
 use crate::base::keys::quote_input;
+use crate::guest::ExpansionBudget;
 
-/// Anchors within anchors can name billions of nodes in a few lines.
-const MAX_NODES: usize = 1_000_000;
+/// What a value costs of the budget, beside its text.
+pub(super) const BYTES_OF_NODE: usize = 64;
 const MAX_DEPTH: usize = 100;
 
 #[derive(Clone, Debug)]
@@ -36,18 +37,21 @@ pub(super) enum Value {
 struct Loader<'a> {
     parser: Parser<Chars<'a>>,
     file: Rc<Path>,
-    /// Each has its node, and the number of nodes in that.
-    anchors: BTreeMap<usize, (Node, usize)>,
-    nodes: usize,
+    anchors: BTreeMap<usize, Node>,
+    budget: &'a ExpansionBudget,
 }
 
 /// Returns each document that is not empty.
-pub(super) fn parse(text: &str, file: &Rc<Path>) -> Result<Vec<Node>, Problem> {
+pub(super) fn parse(
+    text: &str,
+    file: &Rc<Path>,
+    budget: &ExpansionBudget,
+) -> Result<Vec<Node>, Problem> {
     let mut loader = Loader {
         parser: Parser::new_from_str(text),
         file: Rc::clone(file),
         anchors: BTreeMap::new(),
-        nodes: 0,
+        budget,
     };
     let mut documents = Vec::new();
 
@@ -82,20 +86,19 @@ impl Loader<'_> {
     }
 
     fn read_node(&mut self, (event, place): (Event, Place), depth: usize) -> Result<Node, Problem> {
-        let first = self.nodes;
-        self.nodes += 1;
-        if self.nodes > MAX_NODES || depth > MAX_DEPTH {
-            let limits = format!("expected at most {MAX_NODES} values, in {MAX_DEPTH} levels");
-            return Err(place.complain(limits));
+        if depth > MAX_DEPTH {
+            return Err(place.complain(format!("expected at most {MAX_DEPTH} levels")));
         }
+        (self.budget.spend(BYTES_OF_NODE)).map_err(|why| place.complain(why))?;
 
         let (value, anchor, tag) = match event {
             Event::Alias(anchor) => {
                 let known = self.anchors.get(&anchor);
-                let (node, size) =
-                    known.ok_or_else(|| place.complain("an anchor contains itself"))?;
-                self.nodes += size;
-                return Ok(node.clone());
+                let node = known.ok_or_else(|| place.complain("an anchor contains itself"))?;
+                if depth + node.count_levels() > MAX_DEPTH {
+                    return Err(place.complain(format!("expected at most {MAX_DEPTH} levels")));
+                }
+                return node.copy(self.budget, &place);
             }
             Event::Scalar(text, TScalarStyle::Plain, anchor, tag) if !has_suffix(&tag, "str") => {
                 (read_plain_scalar(text), anchor, tag)
@@ -114,8 +117,8 @@ impl Loader<'_> {
         };
 
         if anchor != 0 {
-            self.anchors
-                .insert(anchor, (node.clone(), self.nodes - first));
+            let copy = node.copy(self.budget, &node.place)?;
+            self.anchors.insert(anchor, copy);
         }
         Ok(node)
     }
@@ -234,6 +237,33 @@ impl Node {
             place: self.place.clone(),
             replaces: false,
         }
+    }
+
+    /// `place` asks for the copy.
+    pub(super) fn copy(&self, budget: &ExpansionBudget, place: &Place) -> Result<Node, Problem> {
+        (budget.spend(self.count_bytes())).map_err(|why| place.complain(why))?;
+        Ok(self.clone())
+    }
+
+    fn count_bytes(&self) -> usize {
+        let count_entry = |(key, node): (&String, &Node)| key.len() + node.count_bytes();
+
+        BYTES_OF_NODE
+            + match &self.value {
+                Value::Null => 0,
+                Value::Text(text) => text.len(),
+                Value::List(items) => items.iter().map(Node::count_bytes).sum(),
+                Value::Map(entries) => entries.iter().map(count_entry).sum(),
+            }
+    }
+
+    fn count_levels(&self) -> usize {
+        let deepest = match &self.value {
+            Value::Null | Value::Text(_) => None,
+            Value::List(items) => items.iter().map(Node::count_levels).max(),
+            Value::Map(entries) => entries.values().map(Node::count_levels).max(),
+        };
+        deepest.map_or(0, |levels| levels + 1)
     }
 
     pub(super) fn is_null(&self) -> bool {

@@ -1,19 +1,30 @@
 //! Hides the values of the user's variables in all text that atropos shows of a program.
 //!
-//! Only text for people is masked, so no run and no digest depends on it. A value that a program has
-//! encoded, such as in Base64, is not recognised.
+//! Programs get and exchange the true values, so a mask changes nothing that they do.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD_NO_PAD, URL_SAFE_NO_PAD};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
 use crate::base::long_text::shorten_message;
+use crate::history::{Map, Value};
 
 /// Shorter values, such as ports and flags, occur in any log by chance.
 pub(crate) const MIN_MASKED_CHARACTERS: usize = 8;
 /// A shorter part of a value at the end of an excerpt is likely to be chance.
 const MIN_PART_BYTES: usize = 4;
+
+/// All but the unreserved characters of RFC 3986.
+const RESERVED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 
 /// The mask of each value. A value can contain another one, so the longest comes first.
 type Masks = BTreeMap<(Reverse<usize>, String), String>;
@@ -25,17 +36,95 @@ static MASKS: RwLock<Masks> = RwLock::new(BTreeMap::new());
 pub(super) fn add_mask(name: &str, value: &str) {
     let mut masks = MASKS.write().unwrap_or_else(PoisonError::into_inner);
 
-    // A log has each line by itself, and can be in JSON.
-    for line in value.lines().map(str::trim).chain([value]) {
-        if line.chars().count() < MIN_MASKED_CHARACTERS {
+    // A log has each line by itself.
+    let lines = value.lines().map(str::trim).chain([value]);
+    let password = find_password_in_url(value);
+    let decoded = password.map(|text| percent_decode_str(text).decode_utf8_lossy());
+
+    for part in lines.chain(password).chain(decoded.as_deref()) {
+        if part.chars().count() < MIN_MASKED_CHARACTERS {
             continue;
         }
 
-        let json = serde_json::Value::from(line).to_string();
-        for form in [line, &json[1..json.len() - 1]] {
-            let entry = masks.entry((Reverse(form.len()), form.to_owned()));
+        for form in list_encodings(part) {
+            let entry = masks.entry((Reverse(form.len()), form));
             entry.or_insert_with(|| format!("[masked {name}]"));
         }
+    }
+}
+
+/// A driver sends the password of `postgres://user:password@host` by itself.
+fn find_password_in_url(value: &str) -> Option<&str> {
+    let (_, rest) = value.split_once("://")?;
+    let (login, _) = rest.rsplit_once('@')?;
+    Some(login.split_once(':')?.1)
+}
+
+/// Lists the forms in which programs log or send `text`.
+fn list_encodings(text: &str) -> Vec<String> {
+    let json = serde_json::Value::from(text).to_string();
+    let json = &json[1..json.len() - 1];
+    let in_url = utf8_percent_encode(text, RESERVED_IN_URL).to_string();
+
+    let mut forms = vec![
+        text.to_owned(),
+        json.to_owned(),
+        // As Python, Go and PHP write JSON.
+        escape_in_json(json, |one| !one.is_ascii()),
+        escape_in_json(json, |one| "<>&".contains(one)),
+        escape_in_json(json, |one| !one.is_ascii()).replace('/', "\\/"),
+        // As Python and Rust print bytes.
+        text.as_bytes().escape_ascii().to_string(),
+        in_url.replace("%20", "+"),
+        in_url.replace("%2F", "/"),
+        in_url,
+        base16ct::lower::encode_string(text.as_bytes()),
+        base16ct::upper::encode_string(text.as_bytes()),
+    ];
+
+    // Base64 can begin before the value, as in HTTP's `user:password`. A character has 6 bits, and
+    // those at the two ends also depend on the neighbours.
+    for offset in 0..3 {
+        let bytes = [&[0; 2][..offset], text.as_bytes()].concat();
+        let own = (offset * 8).div_ceil(6)..bytes.len() * 8 / 6;
+
+        for alphabet in [STANDARD_NO_PAD, URL_SAFE_NO_PAD] {
+            forms.push(alphabet.encode(&bytes)[own.clone()].to_owned());
+        }
+    }
+    forms
+}
+
+fn escape_in_json(json: &str, is_escaped: fn(char) -> bool) -> String {
+    let mut escaped = String::new();
+    for one in json.chars() {
+        if is_escaped(one) {
+            let mut units = [0; 2];
+            let units = one.encode_utf16(&mut units).iter();
+            escaped.extend(units.map(|unit| format!("\\u{unit:04x}")));
+        } else {
+            escaped.push(one);
+        }
+    }
+    escaped
+}
+
+/// No client writes a secret, so the result of an operation is as wrong with a mask as without it.
+pub(crate) fn mask_result(result: &Value) -> Value {
+    let has_masks = !MASKS
+        .read()
+        .unwrap_or_else(PoisonError::into_inner)
+        .is_empty();
+
+    match result {
+        Value::Text(text) if has_masks => mask_values(text).as_ref().into(),
+        Value::List(items) if has_masks => Vec::from_iter(items.iter().map(mask_result)).into(),
+        Value::Map(pairs) if has_masks => {
+            let pairs = pairs.iter();
+            let masked = pairs.map(|(key, value)| (mask_result(key), mask_result(value)));
+            Map::new(masked.collect()).map_or(Value::Nil, Value::Map)
+        }
+        other => other.clone(),
     }
 }
 

@@ -9,7 +9,9 @@ use std::fs;
 use std::path::Path;
 
 use super::masks::add_mask;
-use super::variable_files::{Definition, FileFormat, expand_variables, list_definitions};
+use super::variable_files::{
+    Definition, ExpansionBudget, FileFormat, expand_variables, list_definitions,
+};
 use crate::base::decode_text;
 use crate::base::keys::{SettingType, SettingValue, Settings, quote_input};
 
@@ -93,7 +95,7 @@ impl Secrets {
         for _ in 0..definitions.len() {
             let mut next = BTreeMap::new();
             for (file, own) in &definitions {
-                next.insert(*file, self.expand(file, own, &values));
+                next.insert(*file, self.expand(file, own, &values)?);
             }
 
             if next == values {
@@ -110,7 +112,7 @@ impl Secrets {
         file: &VariableFile,
         definitions: &[Definition],
         of_files: &BTreeMap<&VariableFile, Values>,
-    ) -> Values {
+    ) -> Result<Values, String> {
         let find_in_other_file = |name: &str| {
             let others = self.0.iter().filter(|one| one.file.as_ref() != Some(file));
             let mut others = others.filter(|one| one.variable == name);
@@ -118,7 +120,13 @@ impl Secrets {
         };
 
         let mut values = Values::new();
-        for Definition { name, template, .. } in definitions {
+        let budget = ExpansionBudget::default();
+        for Definition {
+            line,
+            name,
+            template,
+        } in definitions
+        {
             let mut find = |name: &str| {
                 read_text_of_shell(name)
                     .or_else(|| values.get(name).cloned())
@@ -127,12 +135,15 @@ impl Secrets {
 
             let expanded = template
                 .as_ref()
-                .map(|own| expand_variables(own, &mut find));
+                .map(|own| expand_variables(own, &mut find, &budget));
             if let Some(Ok((value, _))) = expanded {
                 values.insert(name.clone(), value);
             }
+
+            let shown = file.path.escape_debug();
+            (budget.spend(0)).map_err(|why| format!("in the line {line} of `{shown}`: {why}"))?;
         }
-        values
+        Ok(values)
     }
 }
 

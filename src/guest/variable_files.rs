@@ -2,9 +2,30 @@
 //!
 //! Source: the Compose Specification.
 
+use std::cell::Cell;
+
 use crate::base::keys::quote_input;
 
 const MAX_NESTING: usize = 100;
+const MAX_EXPANDED_BYTES: usize = 32 << 20;
+
+/// Counts what a project has copied. A few lines can double a variable or an anchor forty times.
+#[derive(Default)]
+pub(crate) struct ExpansionBudget(Cell<usize>);
+
+impl ExpansionBudget {
+    pub(crate) fn spend(&self, bytes: usize) -> Result<(), String> {
+        self.0.update(|spent| spent.saturating_add(bytes));
+        if self.0.get() <= MAX_EXPANDED_BYTES {
+            return Ok(());
+        }
+
+        let limit = MAX_EXPANDED_BYTES >> 20;
+        Err(format!(
+            "expected at most {limit} MiB with all uses of variables, anchors and files"
+        ))
+    }
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum FileFormat {
@@ -31,9 +52,13 @@ pub(crate) fn list_definitions(
     let text = text.replace("\r\n", "\n");
     let mut definitions = Vec::new();
     let mut rest = text.trim_start();
+    let (mut line, mut counted) = (1, 0);
 
     while !rest.is_empty() {
-        let line = 1 + text[..text.len() - rest.len()].matches('\n').count();
+        let start = text.len() - rest.len();
+        line += text[counted..start].matches('\n').count();
+        counted = start;
+
         let (assignment, next) = match format {
             FileFormat::Usual => split_definition(rest).map_err(|why| (line, why))?,
             FileFormat::Raw => split_raw_definition(rest),
@@ -126,9 +151,11 @@ fn read_quoted(text: &str, quote: char) -> Option<(String, &str)> {
 pub(crate) fn expand_variables(
     template: &str,
     find: &mut dyn FnMut(&str) -> Option<String>,
+    budget: &ExpansionBudget,
 ) -> Result<(String, Vec<String>), String> {
     let mut expansion = Expansion {
         find,
+        budget,
         unset: Vec::new(),
     };
     let text = expansion.expand(template, 0)?;
@@ -137,6 +164,7 @@ pub(crate) fn expand_variables(
 
 struct Expansion<'a> {
     find: &'a mut dyn FnMut(&str) -> Option<String>,
+    budget: &'a ExpansionBudget,
     unset: Vec<String>,
 }
 
@@ -162,7 +190,7 @@ impl Expansion<'_> {
                 result += "$";
                 rest = after;
             } else {
-                result += &self.look_up(name);
+                result += &self.look_up(name)?;
                 rest = behind_name;
             }
         }
@@ -175,11 +203,15 @@ impl Expansion<'_> {
         let (rejects_empty, rest) = rest
             .strip_prefix(':')
             .map_or((false, rest), |rest| (true, rest));
-        let value = (self.find)(name).filter(|value| !rejects_empty || !value.is_empty());
+        if !name.is_empty() && rest.is_empty() && !rejects_empty {
+            return self.look_up(name);
+        }
+
+        let value = self.read(name)?;
+        let value = value.filter(|value| !rejects_empty || !value.is_empty());
 
         match (rest.split_at_checked(1), value) {
             _ if name.is_empty() => Err(reject(&format!("{{{inner}}}"))),
-            (None, _) if rest.is_empty() && !rejects_empty => Ok(self.look_up(name)),
             (Some(("-" | "?", _)), Some(value)) => Ok(value),
             (Some(("-", other)), None) | (Some(("+", other)), Some(_)) => {
                 self.expand(other, depth + 1)
@@ -197,11 +229,17 @@ impl Expansion<'_> {
         }
     }
 
-    fn look_up(&mut self, name: &str) -> String {
-        (self.find)(name).unwrap_or_else(|| {
+    fn look_up(&mut self, name: &str) -> Result<String, String> {
+        Ok(self.read(name)?.unwrap_or_else(|| {
             self.unset.push(name.to_owned());
             String::new()
-        })
+        }))
+    }
+
+    fn read(&mut self, name: &str) -> Result<Option<String>, String> {
+        let value = (self.find)(name);
+        self.budget.spend(value.as_ref().map_or(0, String::len))?;
+        Ok(value)
     }
 }
 

@@ -21,6 +21,9 @@ use crate::report::PairCounts;
 use crate::report::PairCoverage;
 use crate::scenario::Scenario;
 
+/// About ten million seeds.
+const MAX_SHARD_BYTES: u64 = 4 << 30;
+
 const REGRESSION_MARK: &str = "regression ";
 const UNJUDGED_MARK: &str = "unjudged ";
 const TRIALS_MARK: &str = "trials ";
@@ -224,6 +227,14 @@ impl ShardFile {
     pub(crate) fn read_shard(path: &Path) -> Result<ShardFile, String> {
         let shown = path.display().to_string();
         let damaged = |what: &str| format!("`{shown}` is not a valid shard: {what}");
+
+        let file = fs::metadata(path).map_err(|error| damaged(&error.to_string()))?;
+        if !file.is_file() || file.len() > MAX_SHARD_BYTES {
+            let limit = MAX_SHARD_BYTES >> 30;
+            return Err(damaged(&format!(
+                "expected a file of at most {limit} GiB; split a larger sweep into more shards"
+            )));
+        }
 
         let text = fs::read_to_string(path).map_err(|error| damaged(&error.to_string()))?;
         let lines = ShardLines::split(&text).map_err(damaged)?;

@@ -15,6 +15,7 @@ use tar::EntryType;
 use super::blobs::{Blobs, decompress};
 use super::builder::{BuildError, Content, MAX_BYTES, TreeBuilder, copy_bytes};
 use super::cache::Progress;
+use super::entries::HeaderLimit;
 use super::{ImageConfig, accept_null};
 use crate::base::keys::quote_input;
 use crate::guest::wire::Attributes;
@@ -309,10 +310,11 @@ fn apply_layer(layer: impl Read, builder: &mut TreeBuilder) -> Result<String, Bu
     };
 
     // umoci omits the padding and the two empty blocks at the end, and Docker accepts that.
-    let mut archive = tar::Archive::new((&mut content).chain(io::repeat(0).take(3 * BLOCK_BYTES)));
+    let limit = HeaderLimit::new();
+    let mut archive = limit.open((&mut content).chain(io::repeat(0).take(3 * BLOCK_BYTES)));
 
-    for entry in archive.entries().map_err(BuildError::of_damage)? {
-        apply_entry(entry.map_err(BuildError::of_damage)?, builder)?;
+    for entry in limit.follow(archive.entries().map_err(BuildError::of_damage)?) {
+        apply_entry(entry?, builder)?;
     }
 
     copy_bytes(&mut content, &mut io::sink())?;

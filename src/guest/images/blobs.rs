@@ -11,6 +11,7 @@ use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
 use super::builder::{BuildError, MAX_BYTES, copy_bytes};
 use super::cache::Progress;
+use super::entries::HeaderLimit;
 use crate::base::keys::quote_input;
 
 pub(super) enum Blobs {
@@ -106,15 +107,16 @@ fn list_files(file: File) -> Result<BTreeMap<PathBuf, [u64; 2]>, BuildError> {
     const NO_ARCHIVE: &str = "it is no archive: expected the file of `docker save`, or a folder";
 
     let size = file.metadata()?.len();
-    let mut archive = tar::Archive::new(file);
+    let limit = HeaderLimit::new();
+    let mut archive = limit.open(file);
     let mut files = BTreeMap::new();
     let mut links = Vec::new();
     let mut is_empty = true;
 
-    for entry in archive.entries_with_seek().map_err(BuildError::of_damage)? {
+    for entry in limit.follow(archive.entries_with_seek().map_err(BuildError::of_damage)?) {
         let entry = entry.map_err(|error| match is_empty {
             true => BuildError::Source(NO_ARCHIVE.to_owned()),
-            false => BuildError::of_damage(error),
+            false => error,
         })?;
         is_empty = false;
 

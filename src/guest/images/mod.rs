@@ -3,7 +3,7 @@
 //!
 //! * `container` has what one host makes of its trees, and `users` reads their accounts.
 //! * `cache` unpacks each source once. `archive` knows the formats of images, and `blobs` finds their
-//!   parts. `builder` applies their layers, and `folder` copies a folder.
+//!   parts. `entries` reads a tar file, `builder` applies the layers, and `folder` copies a folder.
 //!
 //! `wire/root.rs` says how a host changes its root without changing a tree.
 
@@ -16,6 +16,8 @@ mod builder;
 #[cfg(all(feature = "servers", target_os = "linux"))]
 mod cache;
 mod container;
+#[cfg(all(feature = "servers", target_os = "linux"))]
+mod entries;
 #[cfg(all(feature = "servers", target_os = "linux"))]
 mod folder;
 mod users;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// A block has the size of a page.
-#[derive(Clone, Default)]
+#[derive(Clone, PartialEq, Default)]
 pub(super) struct Blocks {
     /// The end of each range by its start. No two ranges touch.
     ranges: BTreeMap<u64, u64>,

@@ -1,18 +1,30 @@
 //! The bytes of a file on the disk. Holes take no memory.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
+
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
 
 pub(super) const PAGE_BYTES: u64 = 4_096;
 pub(super) static ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];
 
-#[derive(Clone, Default)]
+#[derive(Clone, PartialEq, Default)]
 pub(super) struct Content {
     pub(super) size: u64,
     /// By their offsets. All bytes from `size` on are 0. All copies of a disk share the files and
     /// the pages that they have not changed.
-    pages: Arc<BTreeMap<u64, Arc<[u8; PAGE_BYTES as usize]>>>,
+    pages: OrdMap<u64, Page>,
+}
+
+/// Equals only its own copies, so a comparison reads no bytes.
+#[derive(Clone)]
+struct Page(Arc<[u8; PAGE_BYTES as usize]>);
+
+impl PartialEq for Page {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
 }
 
 impl Content {
@@ -21,8 +33,8 @@ impl Content {
 
         for (offset, piece) in split_at_units(offset, bytes, PAGE_BYTES) {
             let start = offset % PAGE_BYTES;
-            let page = Arc::make_mut(&mut self.pages).entry(offset - start);
-            let page = page.or_insert_with(|| Arc::new([0; PAGE_BYTES as usize]));
+            let page = self.pages.entry(offset - start);
+            let Page(page) = page.or_insert_with(|| Page(Arc::new(ZEROS)));
             Arc::make_mut(page)[start as usize..][..piece.len()].copy_from_slice(piece);
         }
     }
@@ -32,31 +44,24 @@ impl Content {
             return;
         }
 
-        let pages = Arc::make_mut(&mut self.pages);
-        pages.split_off(&size);
+        for (offset, _) in self.pages.clone().range(size..) {
+            self.pages.remove(offset);
+        }
 
-        if let Some(page) = pages.get_mut(&(size - size % PAGE_BYTES)) {
+        if let Some(Page(page)) = self.pages.get_mut(&(size - size % PAGE_BYTES)) {
             Arc::make_mut(page)[(size % PAGE_BYTES) as usize..].fill(0);
         }
     }
 
     /// A quick test for equal content, which misses equal pages that were written apart.
     pub(super) fn shares_all_pages(&self, other: &Content) -> bool {
-        let mut pairs = self.pages.iter().zip(other.pages.iter());
-
-        (self.size, self.pages.len()) == (other.size, other.pages.len())
-            && pairs.all(|(own, other)| own.0 == other.0 && Arc::ptr_eq(own.1, other.1))
+        self == other
     }
 
     /// Returns the bytes of the pages that `other` does not share.
     pub(super) fn count_own_bytes(&self, other: &Content) -> u64 {
-        if Arc::ptr_eq(&self.pages, &other.pages) {
-            return 0;
-        }
-
-        let own = self.pages.iter().filter(|(offset, page)| {
-            (other.pages.get(offset)).is_none_or(|known| !Arc::ptr_eq(page, known))
-        });
+        let changes = other.pages.diff(&self.pages);
+        let own = changes.filter(|change| !matches!(change, DiffItem::Remove(..)));
         own.count() as u64 * PAGE_BYTES
     }
 
@@ -66,14 +71,14 @@ impl Content {
 
     /// Returns the page that starts at `offset`, or `None` for a hole.
     pub(super) fn find_page(&self, offset: u64) -> Option<&[u8]> {
-        self.pages.get(&offset).map(|page| &page[..])
+        self.pages.get(&offset).map(|page| &page.0[..])
     }
 
     /// Lists the bytes outside holes, with their offsets.
     pub(super) fn list_pages(&self) -> impl Iterator<Item = (u64, &[u8])> {
         self.pages.iter().map(|(offset, page)| {
             let size = PAGE_BYTES.min(self.size - offset);
-            (*offset, &page[..size as usize])
+            (*offset, &page.0[..size as usize])
         })
     }
 }

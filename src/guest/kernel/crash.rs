@@ -101,7 +101,7 @@ impl FileSystem {
         let named = BTreeSet::from_iter(self.stored_names.values().copied());
         losses.extend(self.lose_inode_changes(|id| named.contains(&id)));
 
-        for (id, file) in &mut self.files {
+        for (id, file) in self.files.iter_mut() {
             if !named.contains(id) {
                 file.unsynced = Edits::default();
                 continue;

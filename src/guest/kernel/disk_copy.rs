@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::io;
 
+use imbl::Vector;
+use imbl::ordmap::DiffItem;
+
 use super::content::{Content, ZEROS, find_pages};
 use super::crash::Loss;
 use super::crash_draws::{NextSequence, NumberedDraws};
@@ -16,12 +19,16 @@ use super::transcript::{CallStage, KillPosition};
 use crate::base::{Digest, NodeId, RandomStream, RandomStreamId, Seed, SimTime, Survivors};
 use crate::guest::wire::Inode;
 
+/// A change of a file also copies its neighbours in the tables of files, names and inodes.
+const BYTES_OF_CHANGED_FILE: u64 = 16 << 10;
+const BYTES_OF_STEP: u64 = 256;
+
 pub(crate) struct DiskCopy {
     host: NodeId,
     /// Shares the durable pages with the disk.
     files: FileSystem,
     roots: Vec<FileId>,
-    inodes: Vec<Inode>,
+    inodes: Vector<Inode>,
 }
 
 /// What has stopped a host.
@@ -88,7 +95,7 @@ impl Disk {
             host,
             files,
             roots: self.roots.clone(),
-            inodes: folder.list_inodes().to_vec(),
+            inodes: folder.list_inodes().clone(),
         }
     }
 
@@ -193,15 +200,22 @@ impl DiskCopy {
     pub(crate) fn count_own_bytes(&self, earlier: &DiskCopy) -> u64 {
         let none = Content::default();
 
-        let count = |(id, file): (&FileId, &File)| {
-            let known = earlier.files.files.get(id).map_or(&none, |old| &old.stored);
+        let count = |change: DiffItem<'_, '_, FileId, File>| {
+            let (known, file) = match change {
+                DiffItem::Add(_, file) => (&none, file),
+                DiffItem::Update { old, new } => (&old.1.stored, new.1),
+                DiffItem::Remove(..) => return 0,
+            };
             let unsynced = file.unsynced.0.iter().map(|edit| match &edit.what {
                 Edit::Write { bytes, .. } => bytes.len() as u64,
                 _ => 0,
             });
-            file.stored.count_own_bytes(known) + unsynced.sum::<u64>()
+            BYTES_OF_CHANGED_FILE + file.stored.count_own_bytes(known) + unsynced.sum::<u64>()
         };
-        self.files.files.iter().map(count).sum()
+
+        // Each copy has its own list of the unsynced names.
+        let steps = self.files.journal.len() as u64 * BYTES_OF_STEP;
+        steps + (earlier.files.files.diff(&self.files.files).map(count)).sum::<u64>()
     }
 
     pub(crate) fn stop(&self, stop: DiskStop) -> DiskState<'_> {
@@ -246,7 +260,7 @@ impl FileSystem {
             .retain(|change| change.number > number || count == 0);
         self.undo_inode_changes();
 
-        for file in self.files.values_mut() {
+        for (_, file) in self.files.iter_mut() {
             file.unsynced.store(&mut file.stored, last);
 
             let next = std::mem::take(&mut file.unsynced).0.pop_front();

@@ -12,14 +12,14 @@ use crate::base::SimTime;
 pub(super) const ALL_PAGES: Range<u64> = 0..u64::MAX;
 
 /// All changes of a file system share one sequence of numbers.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub(super) struct Change<T> {
     pub(super) number: u64,
     pub(super) at: SimTime,
     pub(super) what: T,
 }
 
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub(super) enum Edit {
     Write {
         offset: u64,
@@ -51,7 +51,7 @@ pub(super) enum Progress {
 pub(super) type Piece = (u64, Vec<u8>);
 
 /// In the order of their numbers.
-#[derive(Clone, Default)]
+#[derive(Clone, PartialEq, Default)]
 pub(super) struct Edits(pub(super) VecDeque<Change<Edit>>);
 
 impl Edits {

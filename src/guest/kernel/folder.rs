@@ -5,6 +5,8 @@ use std::fs;
 use std::io;
 use std::path::Path;
 
+use imbl::Vector;
+
 use super::file_system::FileId;
 use super::real_files::identify;
 use crate::guest::START_OF_RUN_NS;
@@ -28,7 +30,7 @@ pub(in crate::guest) struct OwnFolder {
     pub(super) wall_ns: u64,
     ids: BTreeMap<Identity, FileId>,
     /// For the ids from 1.
-    inodes: Vec<Inode>,
+    inodes: Vector<Inode>,
 }
 
 impl OwnFolder {
@@ -40,7 +42,7 @@ impl OwnFolder {
             scratch,
             wall_ns: START_OF_RUN_NS,
             ids: BTreeMap::new(),
-            inodes: Vec::new(),
+            inodes: Vector::new(),
         })
     }
 
@@ -190,19 +192,20 @@ impl OwnFolder {
         &mut self.inodes[id as usize - 1]
     }
 
-    pub(super) fn list_inodes(&self) -> &[Inode] {
+    pub(super) fn list_inodes(&self) -> &Vector<Inode> {
         &self.inodes
     }
 
     /// `inodes` are from an earlier time of this host, or of its twin in another simulation.
-    pub(super) fn restore_inodes(&mut self, inodes: &[Inode]) {
-        let replaced = inodes.len().min(self.inodes.len());
-        self.inodes.splice(..replaced, inodes.iter().copied());
+    pub(super) fn restore_inodes(&mut self, inodes: &Vector<Inode>) {
+        let replaced = std::mem::replace(&mut self.inodes, inodes.clone());
+        self.inodes
+            .extend(replaced.iter().skip(inodes.len()).copied());
     }
 
     fn add(&mut self, file: Identity, device: u64, time: u64) -> FileId {
         let number = self.inodes.len() as FileId + 1;
-        self.inodes.push(Inode {
+        self.inodes.push_back(Inode {
             device,
             number,
             accessed: time,

@@ -25,7 +25,7 @@ use super::responses::{
     Answer, Content, check_message_id, interpret_acknowledgement, interpret_response,
 };
 use crate::base::{ClientId, Draw, Latency, NodeId, SimDuration, SimTime};
-use crate::guest::{mask_values, shorten_output};
+use crate::guest::{mask_result, mask_values, shorten_output};
 use crate::history::{Event, Kind, Value};
 use crate::process::{Client, ClientContext, ClientTimer, RequestId};
 use crate::workload::{
@@ -276,7 +276,7 @@ impl ClientPool {
                 });
             }
             Answer::Malformed { why, content } => {
-                let describe = || format!("{}: {why}", describe());
+                let describe = || format!("{}: {}", describe(), mask_values(why));
                 if counts.malformed == 1 {
                     counts.example = Some(describe());
                 }
@@ -634,7 +634,7 @@ impl MaelstromClient {
         let has_no_effect =
             operation.is_read() || matches!(answer, Answer::Conflict | Answer::Refused);
         let (kind, value) = match answer.find_result() {
-            Some(value) => (Kind::Ok, value.clone()),
+            Some(value) => (Kind::Ok, mask_result(value)),
             None if has_no_effect => (Kind::Fail, operation.input()),
             None => (Kind::Info, operation.input()),
         };

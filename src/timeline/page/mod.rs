@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::{Value, json};
 
 use super::PageNotes;
@@ -54,7 +55,7 @@ pub(super) fn render_page(
     let summary = summary.to_string().replace('<', "\\u003c");
     let mut data = format!("<script type=\"application/json\" id=\"summary\">{summary}</script>\n");
     let mut add_block = |id: &str, json: &str| {
-        let packed = encode_base64(&miniz_oxide::deflate::compress_to_vec_zlib(
+        let packed = BASE64_STANDARD.encode(miniz_oxide::deflate::compress_to_vec_zlib(
             json.as_bytes(),
             COMPRESSION_LEVEL,
         ));
@@ -373,38 +374,4 @@ fn convert_faults_to_json(recording: &Recording) -> Value {
 /// Returns `None` for a period that outlasts the recording.
 fn find_recorded_end_ns(recording: &Recording, end: SimTime) -> Option<u64> {
     (end <= recording.period.end).then_some(end.as_ns())
-}
-
-/// RFC 4648, section 4.
-fn encode_base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for group in bytes.chunks(3) {
-        let bits = group
-            .iter()
-            .zip([16, 8, 0])
-            .fold(0, |bits, (&byte, shift)| bits | usize::from(byte) << shift);
-        let letter = |place: usize| {
-            if place > group.len() {
-                b'='
-            } else {
-                ALPHABET[bits >> (18 - 6 * place) & 63]
-            }
-        };
-
-        text.extend((0..4).map(letter).map(char::from));
-    }
-
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn base64_matches_the_examples_of_its_rfc() {
-        let encoded = ["", "f", "fo", "foo", "foobar"].map(|text| encode_base64(text.as_bytes()));
-        assert_eq!(encoded, ["", "Zg==", "Zm8=", "Zm9v", "Zm9vYmFy"]);
-    }
 }

@@ -221,7 +221,7 @@ fn each_refusal_has_its_line_and_writes_nothing() {
             ":1: ",
             "does not include this one",
         ),
-        (&laughs, ":", "at most 1000000 values"),
+        (&laughs, ":", "at most 32 MiB"),
     ];
     let of_file = of_file.map(|(text, line, expected)| (text.to_owned(), line, expected));
 
@@ -235,4 +235,59 @@ fn each_refusal_has_its_line_and_writes_nothing() {
         assert!(errors.lines().any(has_it), "{text}\n{errors}");
         assert!(!Path::exists(&folder.0.join("servers.toml")));
     }
+}
+
+/// Each of these projects would need a time or a memory that doubles with each line.
+#[test]
+fn projects_that_multiply_are_refused() {
+    const APP: &str = "services:\n  app:\n    image: app:1\n";
+    let repeat = |count, line: &dyn Fn(usize) -> String| String::from_iter((0..count).map(line));
+
+    let alias = |i| format!("x-{}: &a{0} [{}]\n", i + 1, format!("*a{i},").repeat(10));
+    let aliases = format!(
+        "x-0: &a0 {}\n{}{APP}",
+        "x".repeat(20_000),
+        repeat(5, &alias)
+    );
+    let doubling = "V0=value\n".to_owned() + &repeat(41, &|i| format!("V{}=$V{i}$V{i}\n", i + 1));
+    let include = |i: usize| format!("include: [{}]", format!("{}.yaml,", i + 1).repeat(5));
+
+    for (compose, variables) in [(&*aliases, ""), (APP, &doubling), (&include(0), "")] {
+        let folder = Folder::new("compose");
+        folder.write("compose.yaml", compose);
+        folder.write(".env", variables);
+        folder.write("12.yaml", APP);
+        for index in 1..12 {
+            folder.write(&format!("{index}.yaml"), include(index));
+        }
+
+        let errors = convert(&folder, "").with(2).err;
+        assert!(errors.contains("at most 32 MiB"), "{errors}");
+    }
+}
+
+/// The last service is reached on 10^15 paths.
+#[test]
+fn layers_of_services_and_many_variables_are_converted() {
+    let mut text = "services:\n".to_owned();
+    let mut conditions = String::new();
+    for index in 0..60_usize {
+        let earlier = Vec::from_iter((index.saturating_sub(3)..index).map(|one| format!("s{one}")));
+        text += &format!(
+            "  s{index}: {{ image: a, healthcheck: {{ test: 'true' }}, depends_on: {earlier:?} }}\n"
+        );
+        conditions += &format!("s{index}: {{ condition: service_healthy }}, ");
+    }
+    text += &format!("  tests: {{ image: a, depends_on: {{ {conditions} }} }}");
+
+    let folder = Folder::new("compose");
+    folder.write("compose.yaml", text);
+    let variables = String::from_iter((0..60_000).map(|index| format!("V{index}=value\n")));
+
+    folder.write(".env", variables.clone() + "not a definition");
+    assert!(convert(&folder, "").with(2).err.contains(".env:60001: "));
+
+    folder.write(".env", variables);
+    convert(&folder, "").with(0);
+    assert!(folder.read("servers.toml").contains("s59"));
 }

@@ -339,3 +339,16 @@ fn workload_of_tests_needs_a_client() {
     let err = folder.atropos("run test.toml").with(2).err;
     assert!(err.contains("`clients.count` is 0"), "{err}");
 }
+
+/// A table of all files for each sync would need 500 MB.
+#[test]
+fn copies_of_the_disk_share_their_files() {
+    if !super::has_interpreter("python3") {
+        return;
+    }
+
+    let folder = Folder::new("crash-test");
+    let run = "python3 -Sc \"import os\nfor name in range(1000): os.fsync(os.open(str(name), os.O_CREAT)); os.close(3)\"";
+    let limits = "--set servers.trial_cuts=2 --set servers.verify_determinism=false --set limits.memory_bytes=200000000";
+    test(&folder, run, "true", limits).with(0);
+}

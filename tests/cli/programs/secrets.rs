@@ -226,6 +226,50 @@ for line in sys.stdin:
     );
 }
 
+/// Python's own library encodes the value, and a read returns it.
+#[test]
+fn masks_cover_encodings_and_results() {
+    if !has_interpreter("python3") {
+        return;
+    }
+
+    let folder = Folder::new("secrets");
+    folder.write(
+        "client.py",
+        "import base64, json, os, sys, urllib.parse as url
+password = url.unquote(url.urlparse(os.environ['DATABASE']).password)
+raw = password.encode()
+forms = [password, json.dumps(password), raw, raw.hex(), url.quote(password), url.quote_plus(password)]
+forms += [encode(user + raw + b'!') for user in (b'', b'a', b'ab')
+          for encode in (base64.b64encode, base64.urlsafe_b64encode)]
+input()
+for form in forms:
+    print('form', form, file=sys.stderr, flush=True)
+print(json.dumps(dict(type='init_ok')), flush=True)
+for line in sys.stdin:
+    print(json.dumps(dict(type=json.loads(line)['type'] + '_ok', value=password)), flush=True)",
+    );
+    folder.write(
+        "test.toml",
+        "protocol = 'servers'\nnodes = 1\nduration = '200ms'\nclients.count = 1\n[servers]\n\
+         processes = ['sleep 999']\nclient = 'client.py'\nenvironment = ['DATABASE']",
+    );
+
+    let address = "postgres://user:madeup%20%C3%A4%2F%3F%3F%3F~~~@n0/shop";
+    let run = execute(&folder, "run test.toml", &[("DATABASE", address)]).with(1);
+    assert_hidden(&folder, &run);
+
+    let history = folder.read("results/test/0x0/history.jsonl");
+    assert!(history.contains("[masked DATABASE]"), "{history}");
+
+    let logs = read_logs(&folder);
+    let forms = Vec::from_iter(logs.lines().filter(|line| line.contains("form ")));
+    assert_eq!(forms.len(), 12, "{logs}");
+    for form in forms {
+        assert!(form.contains("[masked DATABASE]"), "{form}");
+    }
+}
+
 /// The finding gets no copy of a file that only a script names.
 #[test]
 fn finding_that_fails_otherwise_in_its_folder_is_reported() {

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use super::content::Content;
 use super::crash::Loss;
 use super::disk::{Disk, MODE_OF_FOLDER};
-use super::file_system::{File, FileId};
+use super::file_system::{File, FileId, retain_entries};
 use super::folder::OwnFolder;
 use super::real_files::{convert_name, make_node, set_mode, symlink, write_content};
 use crate::base::Draw;
@@ -160,7 +160,7 @@ impl Disk {
         }
 
         let exists = |id: &FileId| existing.contains_key(id) || self.roots.contains(id);
-        self.files.files.retain(|id, _| exists(id));
+        retain_entries(&mut self.files.files, |id, _| exists(id));
         Ok(())
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::guest::kernel::content::Content;
-use crate::guest::kernel::file_system::{File, FileId, FileSystem, Name};
+use crate::guest::kernel::file_system::{File, FileId, FileSystem, Name, retain_entries};
 use crate::guest::wire::linux::{S_IFDIR, S_IFMT};
 
 pub(in crate::guest::kernel) struct SparedFiles {
@@ -56,7 +56,7 @@ impl SparedFiles {
 
             // A folder has only one name.
             if system.files[&id].mode & S_IFMT == S_IFDIR {
-                system.stored_names.retain(|_, other| *other != id);
+                retain_entries(&mut system.stored_names, |_, other| *other != id);
             }
             system.stored_names.insert(name, id);
         }
