@@ -59,21 +59,30 @@ impl FinishedRun {
         summary_line::summarize_run(&self.outcome, self.results.expected) + "\n"
     }
 
-    /// Returns the answer, the explanation of a failure, and then the figures. `results` is the
-    /// folder with the new files of the run.
+    /// The answer needs no timeline, so nobody waits for that.
+    pub(super) fn write_answer(&self, session: &mut CommandContext) -> io::Result<()> {
+        let text = if session.quiet {
+            format_failed_checks(&self.outcome) + &self.format_permitted_loss()
+        } else if session.verbose {
+            session.format_answer(&self.format_summary_line())
+        } else {
+            session.format_answer(&self.format_answer())
+        };
+
+        let out = session.choose_output_stream();
+        out.write_all(text.as_bytes())?;
+        out.flush()
+    }
+
+    /// Returns the explanation of a failure, and then the figures. `results` is the folder with the
+    /// new files of the run.
     fn format_report(
         &self,
         scenario: &Scenario,
         results: Option<&Path>,
         session: &CommandContext,
     ) -> String {
-        let answer = if session.verbose {
-            self.format_summary_line()
-        } else {
-            self.format_answer()
-        };
-
-        let mut text = session.format_answer(&answer);
+        let mut text = String::new();
         if !self.has_only_answer {
             text += &session.wrap(&self.format_explanation(session.verbose));
             text += &format!("\n{}", self.format_figures(scenario, session));
@@ -192,29 +201,15 @@ impl FinishedRun {
         text
     }
 
-    pub(super) fn write_run_report(
-        &self,
-        scenario: &Scenario,
-        replay_command: &str,
-        results: Option<&Path>,
-        earlier: &EarlierRun,
-        difference: &ReplayDifference,
-        session: &mut CommandContext,
-    ) -> io::Result<()> {
+    pub(super) fn write_json(&self, session: &mut CommandContext) -> io::Result<()> {
         if session.is_for_program {
             session.write_json(&self.results)?;
+            session.out.flush()?;
         }
-
-        self.write_text_report(
-            scenario,
-            replay_command,
-            results,
-            earlier,
-            difference,
-            session,
-        )
+        Ok(())
     }
 
+    /// Follows [`FinishedRun::write_answer`].
     pub(super) fn write_text_report(
         &self,
         scenario: &Scenario,
@@ -225,7 +220,7 @@ impl FinishedRun {
         session: &mut CommandContext,
     ) -> io::Result<()> {
         let mut text = if session.quiet {
-            format_failed_checks(&self.outcome) + &self.format_permitted_loss()
+            String::new()
         } else {
             let new_results = results.filter(|_| !difference.keeps_results);
             self.format_report(scenario, new_results, session)

@@ -411,10 +411,10 @@ fn print_report(
 
     let command = run.format_replay_command(&args.scenario, &args.set, &args.out);
     if args.json {
-        run.write_run_report(scenario, &command, results, earlier, difference, session)
-    } else {
-        run.write_text_report(scenario, &command, results, earlier, difference, session)
+        run.write_json(session)?;
     }
+    run.write_answer(session)?;
+    run.write_text_report(scenario, &command, results, earlier, difference, session)
 }
 
 fn print_trace_for_viewer(

@@ -168,6 +168,8 @@ fn run_one_seed(
             .map(|found| earlier = found);
     }
 
+    let answered = (run.write_json(session)).and_then(|()| run.write_answer(session));
+
     if is_deterministic && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
         let describe = || "repeating the run for its timeline".to_owned();
         let status = (!session.quiet).then(|| StatusLine::show(watch, is_logged, describe));
@@ -180,14 +182,16 @@ fn run_one_seed(
     let results = (is_deterministic && saved.is_ok()).then_some(&*folder);
     let command = run.format_replay_command(argument, &options.set, &options.out)
         + &args.regressions.format();
-    let written = run.write_run_report(
-        scenario,
-        &command,
-        results,
-        &earlier,
-        &Default::default(),
-        session,
-    );
+    let written = answered.and_then(|()| {
+        run.write_text_report(
+            scenario,
+            &command,
+            results,
+            &earlier,
+            &Default::default(),
+            session,
+        )
+    });
 
     let written = written.and_then(|()| print_command_for_files(&run, scenario, args, session));
 

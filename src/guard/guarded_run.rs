@@ -165,7 +165,7 @@ fn run_with_guard(
     }
     let result = catch_panic_with_mistakes(|| run(scenario, seed, &mut progress));
     if let (Some(shown), Ok(outcome)) = (&interrupt.progress, &result) {
-        shown.keep_logs(outcome);
+        shown.end_run(outcome);
     }
 
     let RunInterrupter {

@@ -17,6 +17,8 @@ pub(crate) struct RunProgress {
 struct Position {
     runs: u64,
     stage: Stage,
+    /// The check that the first run has failed.
+    violated: Option<&'static str>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -68,7 +70,10 @@ impl RunProgress {
         }
     }
 
-    pub(super) fn keep_logs(&self, outcome: &Outcome) {
+    pub(super) fn end_run(&self, outcome: &Outcome) {
+        let mut position = lock(&self.position);
+        position.violated = (position.violated).or(outcome.violation().map(|check| check.name));
+
         if let Some(program) = &outcome.program {
             self.logs.get_or_init(|| program.list_log_files());
         }
@@ -93,8 +98,11 @@ impl RunProgress {
             Stage::Trials(count) => format!("{} tried", pluralize(count, "state", "states")),
         };
 
-        match position.runs {
-            0 | 1 => stage,
+        match (position.runs, position.violated) {
+            (0 | 1, _) => stage,
+            (_, Some(check)) => {
+                format!("`{check}` is violated; repeating the run to verify it: {stage}")
+            }
             _ => format!("repeating the run to verify it: {stage}"),
         }
     }
