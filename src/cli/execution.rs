@@ -25,11 +25,20 @@ use crate::timeline::{MAX_EVENTS, PageNotes, Timeline};
 
 impl FinishedRun {
     /// Repeats the run to record it. This takes much more time and memory than the run, so callers
-    /// save the results first.
-    pub(super) fn add_timeline(&mut self, scenario: &Scenario, session: &mut CommandContext) {
+    /// save the results first. `is_whole` asks for the events long after a failure too.
+    pub(super) fn add_timeline(
+        &mut self,
+        scenario: &Scenario,
+        is_whole: bool,
+        session: &mut CommandContext,
+    ) {
         let may_continue = || !session.interrupt.is_interrupted();
-        let mut timeline =
-            Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue);
+        let mut timeline = match is_whole {
+            true => Timeline::record_again(session.runner, scenario, &self.outcome, &may_continue),
+            false => {
+                Timeline::record_failure(session.runner, scenario, &self.outcome, &may_continue)
+            }
+        };
         timeline.find_decisive_damage(session.runner, scenario, &self.outcome, &may_continue);
         if !may_continue() {
             self.timeline_note = Some("interrupted before the timeline was drawn".to_owned());
@@ -299,7 +308,7 @@ pub(super) fn repeat_and_find_cause_time(
     }
 
     let may_continue = || !interrupt.is_interrupted() && !interrupt.is_past_deadline();
-    let timeline = Timeline::record_again(runner, &scenario, &outcome, &may_continue);
+    let timeline = Timeline::record_failure(runner, &scenario, &outcome, &may_continue);
     if timeline.describe_reached_limit().is_some() {
         return None;
     }

@@ -269,7 +269,7 @@ pub(super) fn replay_seed(args: &ReplayArguments, session: &mut CommandContext) 
     };
 
     run.has_only_answer = args.narrows_trace() && !session.verbose;
-    run.add_timeline(&scenario, session);
+    run.add_timeline(&scenario, false, session);
     if !difference.keeps_results {
         saved = saved.and_then(|()| results_folder::save_timeline(&folder, run.page.as_deref()));
     }

@@ -173,7 +173,7 @@ fn run_one_seed(
     if is_deterministic && (args.timeline || run.outcome.verdict == Verdict::Invalid) {
         let describe = || "repeating the run for its timeline".to_owned();
         let status = (!session.quiet).then(|| StatusLine::show(watch, is_logged, describe));
-        run.add_timeline(scenario, session);
+        run.add_timeline(scenario, args.timeline, session);
         drop(status);
 
         saved = saved.and_then(|()| results_folder::save_timeline(&folder, run.page.as_deref()));

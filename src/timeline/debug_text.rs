@@ -30,6 +30,10 @@ pub(super) fn shorten_to_first_word(text: &str) -> Option<&str> {
 /// Keeps only the first and last digits of hashes, which are enough to compare them and to find them
 /// in the trace.
 pub(super) fn shorten_debug_text(text: &str) -> String {
+    if text.len() <= MAX_LINE_CHARACTERS && !has_number(text, MIN_HASH_DIGITS) {
+        return text.to_owned();
+    }
+
     let mut short = String::with_capacity(text.len().min(MAX_LINE_CHARACTERS));
     let mut rest = text;
     while short.len() <= 4 * MAX_LINE_CHARACTERS
@@ -47,6 +51,11 @@ pub(super) fn shorten_debug_text(text: &str) -> String {
     }
 
     fit_text(&(short + rest), MAX_LINE_CHARACTERS)
+}
+
+fn has_number(text: &str, min_digits: usize) -> bool {
+    let mut numbers = text.as_bytes().split(|byte| !byte.is_ascii_digit());
+    numbers.any(|number| number.len() >= min_digits)
 }
 
 /// A search of bytes, which is faster than one of characters. Each event of a timeline needs it.

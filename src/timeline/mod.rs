@@ -83,7 +83,7 @@ use crate::check::transactions::Anomaly;
 use crate::check::{CheckInput, LevelViolation, Report, Verdict};
 use crate::guard::MEMORY_LIMIT_HINT;
 use crate::history::{History, OutcomeCounts};
-use crate::run::{LIVENESS, Outcome, Watcher, catch_panic};
+use crate::run::{LINEARIZABILITY, LIVENESS, Outcome, Watcher, catch_panic};
 use crate::scenario::Scenario;
 use damage_trial::DamageTrial;
 use explanation::Explanation;
@@ -108,6 +108,7 @@ pub struct Timeline {
     description: Option<String>,
     /// Below [`MAX_EVENTS`] if the memory limit demands it, and 0 if no recording fits.
     max_events: u64,
+    ends_after_failure: bool,
 }
 
 /// Additional content for the side panel of a page.
@@ -146,11 +147,38 @@ impl Timeline {
         outcome: &Outcome,
         may_continue: &dyn Fn() -> bool,
     ) -> Self {
-        let record = |window| RunRecorder::record(&runner, scenario, outcome, window, may_continue);
+        Timeline::record_until(&runner, scenario, outcome, None, may_continue)
+    }
+
+    /// Like [`Timeline::record_again`], but omits what follows long after an impossible operation. The
+    /// check finds that only at the end of the run.
+    pub(crate) fn record_failure(
+        runner: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        may_continue: &dyn Fn() -> bool,
+    ) -> Self {
+        let violation = (outcome.violation()).filter(|check| check.name == LINEARIZABILITY);
+        let failed_at = violation.and_then(|check| check.at);
+
+        Timeline {
+            ends_after_failure: failed_at.is_some(),
+            ..Timeline::record_until(runner, scenario, outcome, failed_at, may_continue)
+        }
+    }
+
+    fn record_until(
+        runner: &dyn Fn(&Scenario, Seed, &mut dyn Watcher) -> Outcome,
+        scenario: &Scenario,
+        outcome: &Outcome,
+        failed_at: Option<SimTime>,
+        may_continue: &dyn Fn() -> bool,
+    ) -> Self {
+        let record = |window| RunRecorder::record(runner, scenario, outcome, window, may_continue);
         let events = count_events(outcome);
         let mut failing_event = None;
 
-        let healthy_log = servers::HealthyLog::record(&runner, scenario, outcome, may_continue);
+        let healthy_log = servers::HealthyLog::record(runner, scenario, outcome, may_continue);
 
         Timeline::fit_into_memory(scenario, outcome, &mut |max_events| {
             if events > max_events && failing_event.is_none() {
@@ -162,6 +190,7 @@ impl Timeline {
                 first_event: last.saturating_sub(max_events),
                 period: SimTime::ZERO..SimTime::MAX,
                 max_events,
+                failed_at,
             })?;
 
             recording.healthy_log.clone_from(&healthy_log);
@@ -200,6 +229,7 @@ impl Timeline {
                 first_event: 0,
                 period: period.clone(),
                 max_events,
+                failed_at: None,
             };
             RunRecorder::record(&runner, scenario, outcome, window, may_continue)
         })
@@ -238,6 +268,7 @@ impl Timeline {
             recording,
             description: scenario.description.clone(),
             max_events,
+            ends_after_failure: false,
         }
     }
 
@@ -316,6 +347,11 @@ impl Timeline {
         if recorder::find_end_of_failure(outcome).is_some_and(|at| at < end) {
             let end = explanation::format_time(end);
             facts.push(format!("the page ends with the failure, at {end}"));
+        } else if self.ends_after_failure && end < outcome.ended && !self.recording.is_truncated {
+            let end = explanation::format_time(end);
+            facts.push(format!(
+                "the page ends at {end}; `run --timeline` draws the rest too"
+            ));
         }
         facts.extend(self.describe_reached_limit());
 
@@ -375,6 +411,7 @@ fn find_failing_event(
         first_event: u64::MAX,
         period: SimTime::ZERO..at,
         max_events: MAX_EVENTS,
+        failed_at: None,
     })?;
     Ok(Some(counted.last_event))
 }

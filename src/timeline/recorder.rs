@@ -31,6 +31,9 @@ const MAX_MESSAGES: usize = 4 * MAX_EVENTS as usize;
 const MAX_OBSERVATIONS: usize = 8 * MAX_EVENTS as usize;
 const MAX_SAMPLES: usize = 8 * MAX_EVENTS as usize;
 
+/// These show what has become of the messages and operations around a failure.
+const EVENTS_AFTER_FAILURE: u64 = 5_000;
+
 /// The memory that the states, the explanation and the page need for each recorded item.
 const PAGE_BYTES_PER_STEP_OR_MESSAGE: usize = 100;
 const PAGE_BYTES_PER_STATE_CHANGE: usize = 300;
@@ -40,6 +43,8 @@ pub(super) struct Window {
     pub(super) first_event: u64,
     pub(super) period: Range<SimTime>,
     pub(super) max_events: u64,
+    /// If set, the recording ends soon after this time.
+    pub(super) failed_at: Option<SimTime>,
 }
 
 /// The window does not fit into the memory limit.
@@ -61,7 +66,7 @@ pub(super) struct RunRecorder<'a> {
     resumed: Option<u32>,
     window: Window,
     first_recorded_event: Option<u64>,
-    /// A run that the memory limit has ended must not continue in the recording.
+    /// The recording ends here. A run that the memory limit has ended must not continue in it.
     max_event: u64,
     /// The length of the history of a run that fails after its end.
     history_before_extra_time: Option<usize>,
@@ -215,6 +220,10 @@ impl<'a> RunRecorder<'a> {
         self.now = now;
         self.recording.last_event = event;
         self.is_stopped |= now >= self.window.period.end;
+
+        if self.window.failed_at.take_if(|at| now > *at).is_some() {
+            self.max_event = self.max_event.min(event + EVENTS_AFTER_FAILURE);
+        }
 
         let is_in_window =
             !self.is_stopped && event >= self.window.first_event && now >= self.window.period.start;

@@ -3,9 +3,11 @@
 //! The page loads the positions of all events at once, and the texts only for the visible part.
 //! Texts of users appear only inside JSON, and the scripts never parse them as markup.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::PageNotes;
@@ -53,52 +55,61 @@ pub(super) fn render_page(
     // In JSON, `<` occurs only inside strings. Without `<`, no text can end the element or begin a
     // comment.
     let summary = summary.to_string().replace('<', "\\u003c");
-    let mut data = format!("<script type=\"application/json\" id=\"summary\">{summary}</script>\n");
-    let mut add_block = |id: &str, json: &str| {
-        let packed = BASE64_STANDARD.encode(miniz_oxide::deflate::compress_to_vec_zlib(
-            json.as_bytes(),
-            COMPRESSION_LEVEL,
-        ));
-        data += &format!("<script type=\"text/plain\" id=\"{id}\">{packed}</script>\n");
-    };
 
-    add_block("columns", &format_columns(recording, operations));
-    let mut add_texts = |name: &str, count: usize, text: &dyn Fn(usize) -> String| {
-        for (block, start) in (0..count).step_by(TEXTS_PER_BLOCK).enumerate() {
-            let texts: Value = (start..count.min(start + TEXTS_PER_BLOCK))
-                .map(text)
-                .collect();
-            add_block(&format!("{name}-{block}"), &texts.to_string());
-        }
-    };
+    let frame = include_str!("page.html").replace("/* styles */", include_str!("page.css"));
+    let (start, end) = frame
+        .split_once("<!-- data and scripts -->")
+        .expect("page.html has the placeholder");
+    let mut page =
+        format!("{start}<script type=\"application/json\" id=\"summary\">{summary}</script>\n");
 
-    add_texts("message", recording.messages.len(), &|index| {
-        recording.messages[index].text.clone()
+    add_block(&mut page, "columns", &format_columns(recording, operations));
+    add_texts(&mut page, "message", recording.messages.len(), &|index| {
+        Cow::from(&recording.messages[index].text)
     });
-    add_texts("step", recording.steps.len(), &|index| {
-        let mut text = recording.steps[index].text.clone();
+    add_texts(&mut page, "step", recording.steps.len(), &|index| {
+        let mut text = Cow::from(&recording.steps[index].text);
         for observation in recording.list_observations(index) {
-            text.push('\n');
-            text += &observation.text;
+            text.to_mut().extend(["\n", &observation.text]);
         }
         text
     });
-    add_texts("operation", operations.list.len(), &|index| {
-        operations.list[index].origin.clone()
+    add_texts(&mut page, "operation", operations.list.len(), &|index| {
+        Cow::from(&operations.list[index].origin)
     });
 
-    for (lane, changes) in format_changes_of_nodes(recording).iter().enumerate() {
-        add_block(&format!("state-{lane}"), changes);
+    let mut changes_of_nodes = vec![Vec::new(); recording.nodes];
+    for change in &recording.states.changes {
+        changes_of_nodes[change.lane].push(change);
+    }
+    for (lane, changes) in changes_of_nodes.iter().enumerate() {
+        let changes = format_changes(changes);
+        add_block(&mut page, &format!("state-{lane}"), &changes);
     }
 
-    let page = include_str!("page.html").replace("/* styles */", include_str!("page.css"));
-    let (start, end) = page
-        .split_once("<!-- data and scripts -->")
-        .expect("page.html has the placeholder");
-    format!(
-        "{start}{data}<script>\n\"use strict\";\n{}</script>{end}",
-        SCRIPTS.join("\n")
-    )
+    let scripts = SCRIPTS.join("\n");
+    page + &format!("<script>\n\"use strict\";\n{scripts}</script>{end}")
+}
+
+fn add_block(page: &mut String, id: &str, json: &str) {
+    let packed = miniz_oxide::deflate::compress_to_vec_zlib(json.as_bytes(), COMPRESSION_LEVEL);
+
+    *page += &format!("<script type=\"text/plain\" id=\"{id}\">");
+    BASE64_STANDARD.encode_string(packed, page);
+    *page += "</script>\n";
+}
+
+fn add_texts<'a>(
+    page: &mut String,
+    name: &str,
+    count: usize,
+    text: &dyn Fn(usize) -> Cow<'a, str>,
+) {
+    for (block, start) in (0..count).step_by(TEXTS_PER_BLOCK).enumerate() {
+        let texts = Vec::from_iter((start..count.min(start + TEXTS_PER_BLOCK)).map(text));
+        let json = serde_json::to_string(&texts).expect("texts are JSON");
+        add_block(page, &format!("{name}-{block}"), &json);
+    }
 }
 
 fn create_summary(
@@ -305,28 +316,31 @@ fn add_operation_columns<'a>(columns: &mut ColumnWriter<'a>, operations: &'a Ope
 }
 
 /// `state.js` describes the format.
-fn format_changes_of_nodes(recording: &Recording) -> Vec<String> {
-    let mut nodes: Vec<Vec<&Change>> = vec![Vec::new(); recording.nodes];
-    for change in &recording.states.changes {
-        nodes[change.lane].push(change);
-    }
+#[derive(Serialize)]
+struct ChangesOfNode<'a> {
+    parts: Vec<(&'static str, String)>,
+    step: Vec<usize>,
+    part: Vec<usize>,
+    value: Vec<Option<&'a str>>,
+}
 
-    let format = |changes: &Vec<&Change>| {
-        let parts: BTreeSet<Part> = changes.iter().map(|change| change.part).collect();
-        let parts: Vec<Part> = parts.into_iter().collect();
-        let describe = |part: &Part| (name_section(*part), part.format_name());
-        let find_place = |change: &&Change| parts.partition_point(|part| *part < change.part);
+fn format_changes(changes: &[&Change]) -> String {
+    // Each later change of a part has a previous one.
+    let firsts = changes.iter().filter(|change| change.previous.is_none());
+    let mut parts = Vec::from_iter(firsts.map(|change| change.part));
+    parts.sort_unstable();
+    parts.dedup();
 
-        json!({
-            "parts": parts.iter().map(describe).collect::<Vec<_>>(),
-            "step": changes.iter().map(|change| change.step).collect::<Vec<_>>(),
-            "part": changes.iter().map(find_place).collect::<Vec<_>>(),
-            "value": changes.iter().map(|change| &change.value).collect::<Vec<_>>(),
-        })
-        .to_string()
+    let describe = |part: &Part| (name_section(*part), part.format_name());
+    let find_place = |change: &&Change| parts.partition_point(|part| *part < change.part);
+
+    let columns = ChangesOfNode {
+        parts: parts.iter().map(describe).collect(),
+        step: changes.iter().map(|change| change.step).collect(),
+        part: changes.iter().map(find_place).collect(),
+        value: Vec::from_iter(changes.iter().map(|change| change.value.as_deref())),
     };
-
-    nodes.iter().map(format).collect()
+    serde_json::to_string(&columns).expect("texts and integers are JSON")
 }
 
 fn name_section(part: Part) -> &'static str {

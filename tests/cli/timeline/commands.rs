@@ -227,3 +227,25 @@ fn check_rejects_a_page_that_cannot_be_written() {
     folder.atropos("check h.jsonl --html").with(3);
     folder.atropos("check empty.jsonl --html").with(3);
 }
+
+#[test]
+fn page_ends_soon_after_an_impossible_operation() {
+    let folder = Folder::new("page-end");
+    let scenario = "protocol = 'raft'\nduration = '3s'\nseed = 1\nraft.reads = 'stale'\n\
+                    clients.think = '1ms'\ncheck.levels = ['linearizable']";
+    folder.write("a.toml", scenario);
+
+    let [short, whole] = ["", "--timeline"].map(|flag| {
+        folder.atropos(&format!("run a.toml {flag}")).with(1);
+        read_summary(&folder.read(PAGE))
+    });
+
+    assert_eq!(short["sentences"], whole["sentences"]);
+    assert!(short["failedAt"].as_u64() < short["end"].as_u64());
+    assert!(
+        short["end"].as_u64() < Some(1_500_000_000),
+        "{}",
+        short["end"]
+    );
+    assert_eq!(whole["end"], 3_000_000_000_u64);
+}
