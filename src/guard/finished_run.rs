@@ -117,11 +117,12 @@ impl FinishedRun {
         debug_assert_eq!(scenario.fingerprint(), fingerprint);
         let seed = seed.seed;
 
-        let must_repeat = |first: &Outcome| {
+        let needs_two_runs = |first: &Outcome| {
             let is_wanted =
                 verification == Verification::Always || first.verdict == Verdict::Invalid;
             is_wanted && !has_exhausted_machine(first)
         };
+        let must_repeat = |first: &Outcome| needs_two_runs(first) && !first.is_repetition;
         let (outcome, mismatch, trail) = if verification == Verification::Never {
             let mut trail = DigestTrail::default();
             let outcome = run_guarded(runner, scenario, seed, &mut trail, interrupt)?;
@@ -130,7 +131,7 @@ impl FinishedRun {
             run_twice_and_record_digests(runner, scenario, seed, interrupt, &must_repeat)?
         };
 
-        let is_repeated = verification != Verification::Never && must_repeat(&outcome);
+        let is_repeated = verification != Verification::Never && needs_two_runs(&outcome);
         let mut run = FinishedRun::with_fingerprint(scenario, fingerprint, outcome, watch);
         run.results.deterministic = is_repeated.then_some(mismatch.is_none());
         let code = if mismatch.is_some() {
@@ -193,5 +194,42 @@ impl FinishedRun {
             self.trail = DigestTrail::default();
         }
         self
+    }
+}
+
+#[cfg(all(test, feature = "servers", native_runner))]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use super::*;
+    use crate::base::Seed;
+    use crate::registry::Registry;
+    use crate::run::Watcher;
+
+    #[test]
+    fn failed_start_is_its_own_verification() {
+        let registry = Registry::builtin();
+        let text = "protocol = 'servers'\nnodes = 1\n[servers]\nprocesses = ['false']\nrestart_after = '1s'\n\
+                    ready_timeout = '3s'\nclient = '/bin/sleep'\nclient_arguments = ['999']";
+        let scenario = registry.parse(text).unwrap();
+
+        let runs = AtomicU32::new(0);
+        let runner = |scenario: &Scenario, seed, watcher: &mut dyn Watcher| {
+            runs.fetch_add(1, Ordering::Relaxed);
+            registry.run(scenario, seed, watcher)
+        };
+
+        let (seed, interrupt) = (Seed(0).into(), Interrupt::default());
+        let run =
+            FinishedRun::run_seed(&runner, &scenario, &seed, Verification::Always, &interrupt);
+        let run = run.unwrap();
+        assert_eq!(run.results.deterministic, Some(true));
+        assert_eq!(runs.into_inner(), 1);
+
+        let answer = crate::report::summary_line::format_answer_of_run(&run.outcome, None);
+        assert!(
+            answer.contains("`false` exited with the code 1"),
+            "{answer}"
+        );
     }
 }

@@ -10,7 +10,7 @@ use crate::check::{
     ConsistencyPromise, ConsistencyReport, Durability, Level, LevelResult, Report, Staleness,
     Verdict,
 };
-use crate::run::{CheckResult, FaultOccurrence, LIMITS, LIVENESS, Outcome, PANIC};
+use crate::run::{CheckResult, FaultOccurrence, LIMITS, LIVENESS, Outcome, PANIC, REQUESTS};
 
 /// Commands print the full reason for the verdict beside a summary line.
 const MAX_LENGTH: usize = 140;
@@ -177,8 +177,14 @@ pub(crate) fn format_lines_of_violation(check: &CheckResult) -> String {
 
 /// Returns the first check that keeps the run from being valid.
 pub(super) fn find_deciding_check(outcome: &Outcome) -> Option<&CheckResult> {
-    let mut checks = outcome.checks.iter();
-    checks.find(|check| check.verdict == outcome.verdict && check.verdict != Verdict::Valid)
+    let is_deciding =
+        |check: &&CheckResult| check.verdict == outcome.verdict && check.verdict != Verdict::Valid;
+    let mut checks = outcome.checks.iter().filter(is_deciding);
+
+    // This check knows why the history of a program is empty.
+    let is_empty = outcome.verdict == Verdict::Unknown && outcome.operations.total() == 0;
+    let of_requests = (checks.clone()).find(|check| is_empty && check.name == REQUESTS.name);
+    of_requests.or_else(|| checks.next())
 }
 
 fn summarize_verdict(outcome: &Outcome, expected: Option<bool>, form: Form) -> String {

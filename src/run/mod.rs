@@ -107,7 +107,7 @@ pub(crate) use outcome::{
 pub(crate) use panics::{catch_panic, catch_panic_with_mistakes};
 pub(crate) use parts::{ExploredSystem, SystemRequest};
 pub(crate) use parts::{Input, Offer, Packet, Part, Reaction};
-pub(crate) use program::ProgramReport;
+pub(crate) use program::{ProgramReport, REQUESTS};
 pub use protocol::Protocol;
 pub(crate) use protocol::ProtocolRunner;
 #[cfg(feature = "servers")]

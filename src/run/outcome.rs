@@ -123,6 +123,8 @@ pub struct Outcome {
     pub(crate) has_only_reads: bool,
     /// True if the journals reach no steady size without faults, so that they have no limit.
     pub(crate) lacks_steady_journals: bool,
+    /// True if the run has repeated a failed start of servers, with the same digest.
+    pub(crate) is_repetition: bool,
     /// See [`Monitor::own_workload`](crate::monitor::Monitor::own_workload).
     pub(crate) own_workload: Option<(&'static str, u64)>,
     /// See [`Monitor::describe_blocked_work`](crate::monitor::Monitor::describe_blocked_work).

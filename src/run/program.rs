@@ -25,7 +25,7 @@ const WORKLOAD: CheckSpec = CheckSpec {
     name: "workload",
     doc: "The history satisfies the model of its workload, such as `broadcast` in `atropos check`.",
 };
-pub(super) const REQUESTS: CheckSpec = CheckSpec {
+pub(crate) const REQUESTS: CheckSpec = CheckSpec {
     name: "requests",
     doc: "Each type of request gets a correct response at least once, and each response has a \
           result that can be checked. No real server refuses its clients or hangs until the end, \

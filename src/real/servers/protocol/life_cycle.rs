@@ -39,11 +39,11 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
     let prepared = match find_or_prepare(scenario, prepare) {
         Ok(prepared) => prepared,
         Err(IncompletePhase::Interrupted(outcome)) => return Outcome { seed, ..*outcome },
-        Err(IncompletePhase::Failed) => {
+        Err(IncompletePhase::Failed(digest)) => {
             let scenario = preparation();
             let phases = Phases::new(&scenario, Phase::Preparation, Prepared::default());
             let outcome = phases.show(&scenario, SEED_OF_PREPARATION, watcher);
-            return Outcome { seed, ..outcome };
+            return mark_repetition(Outcome { seed, ..outcome }, digest);
         }
     };
 
@@ -59,9 +59,10 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
     let outcome = match phases.complete(&startup, seed, watcher) {
         Ok(outcome) => outcome,
         Err(IncompletePhase::Interrupted(outcome)) => return *outcome,
-        Err(IncompletePhase::Failed) => {
+        Err(IncompletePhase::Failed(digest)) => {
             drop(phases);
-            return Phases::new(scenario, Phase::Startup, prepared).show(&startup, seed, watcher);
+            let phases = Phases::new(scenario, Phase::Startup, prepared);
+            return mark_repetition(phases.show(&startup, seed, watcher), digest);
         }
     };
 
@@ -69,25 +70,32 @@ pub(super) fn run_cluster(scenario: &Scenario, seed: Seed, watcher: &mut dyn Wat
     run_with_cuts(phases, order, scenario, seed, watcher)
 }
 
+fn mark_repetition(outcome: Outcome, first: Digest) -> Outcome {
+    Outcome {
+        is_repetition: outcome.digest == first,
+        ..outcome
+    }
+}
+
 fn prepare_disks(
     scenario: &Scenario,
     watcher: &mut dyn Watcher,
 ) -> Result<Prepared, IncompletePhase> {
     let phases = Phases::new(scenario, Phase::Preparation, Prepared::default());
-    phases.complete(scenario, SEED_OF_PREPARATION, watcher)?;
+    let outcome = phases.complete(scenario, SEED_OF_PREPARATION, watcher)?;
 
     let machines = phases.deployment.machines.iter();
     let images = machines.map(|machine| machine.borrow().host.as_ref()?.take_image().ok());
     let images: Option<_> = images.collect();
 
     Ok(Prepared {
-        images: images.ok_or(IncompletePhase::Failed)?,
+        images: images.ok_or(IncompletePhase::Failed(outcome.digest))?,
         assertions: phases.deployment.take_assertions(),
     })
 }
 
 enum IncompletePhase {
-    Failed,
+    Failed(Digest),
     /// A repetition would end at once, so this outcome has the logs. It has no verdict.
     Interrupted(Box<Outcome>),
 }
@@ -152,7 +160,7 @@ impl Phases {
 
         // An interrupt ends the current turn with a failure, so only the watcher knows the cause.
         if outer.on_hidden_event() || outer.describe_reached_limit().is_some() {
-            return Err(IncompletePhase::Failed);
+            return Err(IncompletePhase::Failed(outcome.digest));
         }
 
         Err(IncompletePhase::Interrupted(Box::new(Outcome {
