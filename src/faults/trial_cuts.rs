@@ -79,6 +79,9 @@ pub(crate) struct TrialAccount {
     /// Says why the check of a crash test has not got all promises.
     #[serde(skip)]
     pub(crate) unjudged_promises: Option<String>,
+    /// True if `run` of a crash test has printed no line.
+    #[serde(skip)]
+    pub(crate) lacks_promises: bool,
     /// True if the listener or an interrupt has ended the trials.
     #[serde(skip)]
     pub(crate) is_unfinished: bool,

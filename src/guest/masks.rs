@@ -4,7 +4,8 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::{PoisonError, RwLock};
 
 use base64::Engine;
@@ -19,6 +20,9 @@ pub(crate) const MIN_MASKED_CHARACTERS: usize = 8;
 /// A shorter part of a value at the end of an excerpt is likely to be chance.
 const MIN_PART_BYTES: usize = 4;
 
+/// Of a longer value, such as a private key, the masks of the lines suffice, and cost far less.
+const MAX_WHOLE_BYTES: usize = 256;
+
 /// All but the unreserved characters of RFC 3986.
 const RESERVED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -27,7 +31,13 @@ const RESERVED_IN_URL: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'~');
 
 /// The mask of each value. A value can contain another one, so the longest comes first.
-type Masks = BTreeMap<(Reverse<usize>, String), String>;
+type Masks = BTreeMap<(Reverse<usize>, String), Mask>;
+
+struct Mask {
+    text: String,
+    /// Many tools break Base64 into lines.
+    may_be_wrapped: bool,
+}
 
 /// The list belongs to the process, because `Debug` of a message has no access to its scenario.
 static MASKS: RwLock<Masks> = RwLock::new(BTreeMap::new());
@@ -37,7 +47,8 @@ pub(super) fn add_mask(name: &str, value: &str) {
     let mut masks = MASKS.write().unwrap_or_else(PoisonError::into_inner);
 
     // A log has each line by itself.
-    let lines = value.lines().map(str::trim).chain([value]);
+    let whole = (value.len() <= MAX_WHOLE_BYTES).then_some(value);
+    let lines = value.lines().map(str::trim).chain(whole);
     let password = find_password_in_url(value);
     let decoded = password.map(|text| percent_decode_str(text).decode_utf8_lossy());
 
@@ -46,9 +57,17 @@ pub(super) fn add_mask(name: &str, value: &str) {
             continue;
         }
 
-        for form in list_encodings(part) {
-            let entry = masks.entry((Reverse(form.len()), form));
-            entry.or_insert_with(|| format!("[masked {name}]"));
+        for (forms, may_be_wrapped) in [
+            (list_encodings(part), false),
+            (list_forms_in_base64(part), true),
+        ] {
+            for form in forms {
+                let entry = masks.entry((Reverse(form.len()), form));
+                entry.or_insert_with(|| Mask {
+                    text: format!("[masked {name}]"),
+                    may_be_wrapped,
+                });
+            }
         }
     }
 }
@@ -60,30 +79,53 @@ fn find_password_in_url(value: &str) -> Option<&str> {
     Some(login.split_once(':')?.1)
 }
 
-/// Lists the forms in which programs log or send `text`.
+/// Lists the forms in which programs log or send `text`, except for Base64.
 fn list_encodings(text: &str) -> Vec<String> {
-    let json = serde_json::Value::from(text).to_string();
-    let json = &json[1..json.len() - 1];
-    let in_url = utf8_percent_encode(text, RESERVED_IN_URL).to_string();
+    // A log in JSON can quote a request in JSON.
+    let escaped = list_escapes(text);
+    let mut forms = Vec::from_iter(escaped.iter().flat_map(|form| list_escapes(form)));
 
-    let mut forms = vec![
-        text.to_owned(),
-        json.to_owned(),
-        // As Python, Go and PHP write JSON.
-        escape_in_json(json, |one| !one.is_ascii()),
-        escape_in_json(json, |one| "<>&".contains(one)),
-        escape_in_json(json, |one| !one.is_ascii()).replace('/', "\\/"),
-        // As Python and Rust print bytes.
-        text.as_bytes().escape_ascii().to_string(),
+    let in_url = utf8_percent_encode(text, RESERVED_IN_URL).to_string();
+    forms.extend([
         in_url.replace("%20", "+"),
         in_url.replace("%2F", "/"),
         in_url,
-        base16ct::lower::encode_string(text.as_bytes()),
-        base16ct::upper::encode_string(text.as_bytes()),
-    ];
+    ]);
 
-    // Base64 can begin before the value, as in HTTP's `user:password`. A character has 6 bits, and
-    // those at the two ends also depend on the neighbours.
+    let lower = Vec::from_iter(text.bytes().map(|byte| format!("{byte:02x}")));
+    let upper = Vec::from_iter(lower.iter().map(|digits| digits.to_uppercase()));
+    for separator in ["", " ", ":", "\\x", "%"] {
+        forms.extend([lower.join(separator), upper.join(separator)]);
+    }
+    forms
+}
+
+/// Lists `text` and its forms between quotes.
+fn list_escapes(text: &str) -> BTreeSet<String> {
+    let json = serde_json::Value::from(text).to_string();
+    let json = &json[1..json.len() - 1];
+    let ascii = escape_in_json(json, |one| !one.is_ascii());
+    let bytes = text.as_bytes().escape_ascii().to_string();
+
+    BTreeSet::from([
+        text.to_owned(),
+        json.to_owned(),
+        // As Go, PHP and Python write JSON.
+        escape_in_json(json, |one| "<>&".contains(one)),
+        ascii.replace('/', "\\/"),
+        ascii,
+        // Python escapes only the quote that encloses a text or bytes.
+        json.replace("\\\"", "\"").replace('\'', "\\'"),
+        bytes.replace("\\\"", "\""),
+        bytes.replace("\\'", "'"),
+        bytes,
+    ])
+}
+
+/// Base64 can begin before `text`, as in HTTP's `user:password`. A character has 6 bits, and those at
+/// the two ends also depend on the neighbours.
+fn list_forms_in_base64(text: &str) -> Vec<String> {
+    let mut forms = Vec::new();
     for offset in 0..3 {
         let bytes = [&[0; 2][..offset], text.as_bytes()].concat();
         let own = (offset * 8).div_ceil(6)..bytes.len() * 8 / 6;
@@ -134,10 +176,46 @@ pub(crate) fn mask_values(text: &str) -> Cow<'_, str> {
 
     for ((_, value), mask) in &*masks {
         if text.contains(value) {
-            text = text.replace(value, mask).into();
+            text = text.replace(value, &mask.text).into();
+        }
+        while mask.may_be_wrapped
+            && let Some(part) = find_wrapped_part(&text, value)
+        {
+            text.to_mut().replace_range(part, &mask.text);
         }
     }
     text
+}
+
+/// Finds a part of `form` that a line break has cut off, also an escaped one.
+fn find_wrapped_part(text: &str, form: &str) -> Option<Range<usize>> {
+    let breaks = (text.match_indices(['\n', '\r']).map(|(at, _)| at..at + 1))
+        .chain(text.match_indices("\\n").map(|(at, _)| at..at + 2))
+        .chain(text.match_indices("\\r").map(|(at, _)| at..at + 2));
+
+    let (text, form) = (text.as_bytes(), form.as_bytes());
+    let count_equal = |pairs: &mut dyn Iterator<Item = (&u8, &u8)>| {
+        pairs.take_while(|(one, other)| one == other).count()
+    };
+    let find_place = |piece: &[u8]| form.windows(piece.len()).position(|own| own == piece);
+
+    breaks
+        .chain([0..0, text.len()..text.len()])
+        .find_map(|gap| {
+            let (before, after) = (&text[..gap.start], &text[gap.end..]);
+
+            if let Some(place) =
+                (after.first_chunk::<MIN_MASKED_CHARACTERS>()).and_then(|first| find_place(first))
+            {
+                let length = count_equal(&mut after.iter().zip(&form[place..]));
+                return Some(gap.end..gap.end + length);
+            }
+
+            let place = find_place(before.last_chunk::<MIN_MASKED_CHARACTERS>()?)?;
+            let known = &form[..place + MIN_MASKED_CHARACTERS];
+            let length = count_equal(&mut before.iter().rev().zip(known.iter().rev()));
+            Some(gap.start - length..gap.start)
+        })
 }
 
 /// The masks come first, because a shortened value would not be recognised.
@@ -159,10 +237,10 @@ pub(super) fn mask_excerpt(bytes: &[u8]) -> Vec<u8> {
 
         for length in (MIN_PART_BYTES..value.len()).rev() {
             if masked.starts_with(&value[value.len() - length..]) {
-                masked.splice(..length, mask.bytes());
+                masked.splice(..length, mask.text.bytes());
             }
             if masked.ends_with(&value[..length]) {
-                masked.splice(masked.len() - length.., mask.bytes());
+                masked.splice(masked.len() - length.., mask.text.bytes());
             }
         }
     }

@@ -73,9 +73,13 @@ fn describe_run(outcome: &Outcome, expected: Option<bool>, form: Form) -> String
         && outcome.operations.total() > 0
         && outcome.not_judged.iter().any(|one| one.name == LIVENESS);
 
+    let lacks_promises = (outcome.trials.as_ref()).is_some_and(|trials| trials.lacks_promises);
+
     let notes = [
         (is_valid && outcome.has_only_writes).then(|| "no read was judged".to_owned()),
         (is_valid && outcome.has_only_reads).then(|| "no write was judged".to_owned()),
+        (is_valid && lacks_promises)
+            .then(|| "`run` has printed no promise for `check` to judge".to_owned()),
         lacks_liveness.then(|| "liveness was not judged".to_owned()),
         describe_ongoing_outage(&figures),
         summarize_partial_outages(|_| Some(&figures)).filter(|_| names_outages),

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Outcome;
 use crate::base::keys::{Moment, SettingValue};
+use crate::check::Verdict;
 use crate::faults::KINDS;
 use crate::monitor::DRILL;
 use crate::scenario::Scenario;
@@ -70,7 +71,8 @@ impl Ingredients {
             }
         }
 
-        if outcome.checks.iter().any(|check| check.name == DRILL.name) {
+        let mut judged = (outcome.checks.iter()).filter(|check| check.verdict != Verdict::Unknown);
+        if judged.any(|check| check.name == DRILL.name) {
             found.all.insert(Ingredient::DRILL);
         }
 

@@ -70,7 +70,7 @@ impl ServerRecovery<'_> {
         let hosts = &self.servers.hosts;
 
         let detail = format!(
-            "{} has not answered the reads of all keys within `ready_timeout`: see {}.log",
+            "{} has not answered the final reads within `ready_timeout`: see {}.log",
             hosts.label(node),
             hosts.name_files(node)
         );

@@ -219,6 +219,15 @@ impl<'a> Tally<'a> {
             self.failed_outside_table.insert(record.forked_seed());
         }
 
+        // A merge has the message of the shard already.
+        if record.verdict == Verdict::Unknown && !record.ending.is_failure() && !record.has_hung() {
+            let (seed, reason) = (record.forked_seed(), &record.reason);
+            let why = format!("the stored failure {seed} is now unknown: {reason}");
+            if !self.unjudged.contains(&why) {
+                self.unjudged.push(why);
+            }
+        }
+
         let is_known = self.plan.known.includes(record);
         self.regressions.add_run(record, is_known)
     }

@@ -205,3 +205,22 @@ fn draws_repeat_the_runs_of_each_deep_scenario() {
         assert_eq!(list_runs(), drawn, "{name}");
     });
 }
+
+#[test]
+fn stored_failure_without_a_verdict_has_not_passed() {
+    let (folder, _) = store_failure();
+    folder.write("a.toml", CORRECT);
+    folder.atropos(SWEEP).with(0);
+
+    let mut paths = folder.files("regressions").into_iter();
+    let path = paths.find(|path| path.contains(SEED)).unwrap();
+    folder.write(&path, folder.read(&path) + "\n[limits]\nevents = 10\n");
+
+    folder.atropos(&format!("{SWEEP} --shard 0/1"));
+
+    for command in ["merge results", SWEEP] {
+        let text = folder.atropos(command).with(3).unwrapped();
+        let named = format!("the stored failure {SEED} is now unknown");
+        assert_eq!(text.matches(&named).count(), 1, "{text}");
+    }
+}

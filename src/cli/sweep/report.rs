@@ -294,7 +294,7 @@ impl SweepReport<'_> {
 
     fn describe_unjudged(&self) -> Option<String> {
         let failures = pluralize(self.unjudged.len(), "stored failure", "stored failures");
-        (!self.unjudged.is_empty()).then(|| format!("{failures} could not run"))
+        (!self.unjudged.is_empty()).then(|| format!("{failures} could not be judged"))
     }
 
     fn describe_hangs(&self) -> Option<String> {

@@ -116,6 +116,12 @@ pub(in crate::real) struct MaelstromClient {
     failed_changes: u32,
     /// True once an operation has succeeded.
     was_served: bool,
+    /// True once an operation has ended.
+    has_completed: bool,
+    /// True if the last answer names a `host`, because it is not from the client's own.
+    is_elsewhere: bool,
+    /// True while only other hosts have answered the probe.
+    awaits_own_host: bool,
 }
 
 struct Pending {
@@ -384,6 +390,9 @@ impl MaelstromClient {
             owed_writes: 0,
             failed_changes: 0,
             was_served: false,
+            has_completed: false,
+            is_elsewhere: false,
+            awaits_own_host: false,
         }
     }
 
@@ -581,6 +590,10 @@ impl MaelstromClient {
             .borrow_mut()
             .count_answer(&pending, answer, response);
 
+        let has_servers = self.pool.borrow().servers.is_some();
+        let body = response.filter(|_| has_servers).map(Envelope::parse_body);
+        self.is_elsewhere = body.is_some_and(|body| body.get::<String>("host").is_some());
+
         // The client has received the polled messages, whatever becomes of the commit.
         if let Some(polled) = pending.polled.take() {
             return self.complete(&pending, &Answer::Ok(polled), true, ctx);
@@ -640,8 +653,13 @@ impl MaelstromClient {
         };
 
         let is_answer = kind == Kind::Ok || *answer == Answer::Conflict;
+        if !std::mem::replace(&mut self.has_completed, true) && is_answer && !self.is_elsewhere {
+            pool.follow_first_answer(ctx.id());
+        }
+        let has_left_host = self.is_elsewhere && pool.must_serve_again(ctx.id());
+
         let starts = pool.servers.as_ref().map(|servers| servers.starts);
-        self.starts_at_answer = starts.filter(|_| is_answer);
+        self.starts_at_answer = starts.filter(|_| is_answer && !has_left_host);
 
         let is_mismatch = matches!(operation, Operation::Cas { .. }) && *answer == Answer::Conflict;
         if operation.stores_data() && !is_mismatch && pool.stage != Stage::Stopped {
@@ -685,9 +703,14 @@ impl MaelstromClient {
             _ if self.phase == Phase::OldKey => {
                 self.end_change(pending.request, kind == Kind::Ok, ctx);
             }
+            _ if self.phase == Phase::Convergence && has_left_host && !operation.stores_data() => {
+                // The client program returns to its host by itself.
+                self.awaits_own_host = true;
+                ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
+            }
             _ if self.phase == Phase::Convergence => self.end_probe(kind == Kind::Ok, ctx),
             _ if !self.last_operations.is_empty() => {
-                self.continue_last_operations(kind == Kind::Ok, ctx);
+                self.continue_last_operations(kind == Kind::Ok && !has_left_host, ctx);
             }
             Operation::FinalWatch(_) => {
                 self.continue_final_watches(kind == Kind::Ok, has_progress, ctx);

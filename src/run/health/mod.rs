@@ -124,15 +124,20 @@ fn examine(
     judge_windows(phase, start.clone(), twin, checks, findings)?;
 
     let settings = &phase.scenario.check;
+    let is_open = |(name, health): &(&str, Health)| {
+        *name == RETENTION.name && !matches!(health, Health::Sick(..))
+    };
+
+    // Until its second part ends, a check has no finding.
     if settings.checks_rules
-        && let Some((_, of_journals)) = findings
-            .iter_mut()
-            .find(|(name, _)| *name == RETENTION.name)
-        && !matches!(of_journals, Health::Sick(..))
-        && let Some(of_memory) = memory::await_small_collections(phase)?
-        && (matches!(of_memory, Health::Sick(..)) || !retention::has_suspects(phase))
+        && let Some(place) = findings.iter().position(is_open)
     {
-        *of_journals = of_memory;
+        let (name, of_journals) = findings.remove(place);
+        let of_memory = memory::await_small_collections(phase)?;
+
+        let is_decisive =
+            |own: &Health| matches!(own, Health::Sick(..)) || !retention::has_suspects(phase);
+        findings.push((name, of_memory.filter(is_decisive).unwrap_or(of_journals)));
     }
 
     // Commands come last, because they cause elections and transfers.

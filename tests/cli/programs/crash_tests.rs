@@ -352,3 +352,15 @@ fn copies_of_the_disk_share_their_files() {
     let limits = "--set servers.trial_cuts=2 --set servers.verify_determinism=false --set limits.memory_bytes=200000000";
     test(&folder, run, "true", limits).with(0);
 }
+
+#[test]
+fn run_without_promises_is_named() {
+    let folder = Folder::new("crash-test");
+    for (run, is_named) in [
+        ("echo a >a; echo saved >&2", true),
+        ("echo a >a; echo saved", false),
+    ] {
+        let text = test(&folder, run, "true", "").with(0).unwrapped();
+        assert_eq!(text.contains("printed no promise"), is_named, "{text}");
+    }
+}

@@ -216,6 +216,25 @@ fn checks_after_the_run_must_be_judged_unless_a_search_has_added_them() {
 }
 
 #[test]
+fn limit_within_the_check_of_memory_leaves_no_verdict() {
+    let scenario =
+        "protocol = 'raft'\npreset = 'deep'\nbugs = ['raft/stops-compacting']\nseed = 13";
+
+    let text = run(scenario, RUN).with(1).unwrapped();
+    assert!(text.contains("in memory"), "{text}");
+    run(&format!("{scenario}\nlimits.events = 8000"), RUN).with(3);
+}
+
+#[test]
+fn drill_without_a_verdict_is_not_counted() {
+    let keys = "preset = 'hell'\nnetwork.latency = '20ms'\ncheck.drill = 'isolate-leader'";
+    let text = run(&format!("protocol = 'raft'\n{keys}"), SWEEP)
+        .with(3)
+        .unwrapped();
+    assert!(!text.contains("judged in"), "{text}");
+}
+
+#[test]
 fn exploration_cannot_pass_a_named_level_that_it_omits() {
     let scenario = "protocol = 'abd'\ncheck.levels = ['linearizable', 'durability']";
     let text = run(scenario, "explore test.toml --requests 1")

@@ -242,9 +242,12 @@ raw = password.encode()
 forms = [password, json.dumps(password), raw, raw.hex(), url.quote(password), url.quote_plus(password)]
 forms += [encode(user + raw + b'!') for user in (b'', b'a', b'ab')
           for encode in (base64.b64encode, base64.urlsafe_b64encode)]
+forms += [json.dumps(json.dumps(password)), repr([password]), raw.hex(' ')]
+forms += [''.join(f'\\\\x{byte:02x}' for byte in raw)]
+forms += base64.encodebytes(b'x' * 48 + raw).decode().split()
 input()
 for form in forms:
-    print('form', form, file=sys.stderr, flush=True)
+    print(form, file=sys.stderr, flush=True)
 print(json.dumps(dict(type='init_ok')), flush=True)
 for line in sys.stdin:
     print(json.dumps(dict(type=json.loads(line)['type'] + '_ok', value=password)), flush=True)",
@@ -255,7 +258,7 @@ for line in sys.stdin:
          processes = ['sleep 999']\nclient = 'client.py'\nenvironment = ['DATABASE']",
     );
 
-    let address = "postgres://user:madeup%20%C3%A4%2F%3F%3F%3F~~~@n0/shop";
+    let address = "postgres://user:madeup%20%C3%A4%2F%3F%3F%3F~~~%22%27@n0/shop";
     let run = execute(&folder, "run test.toml", &[("DATABASE", address)]).with(1);
     assert_hidden(&folder, &run);
 
@@ -263,8 +266,8 @@ for line in sys.stdin:
     assert!(history.contains("[masked DATABASE]"), "{history}");
 
     let logs = read_logs(&folder);
-    let forms = Vec::from_iter(logs.lines().filter(|line| line.contains("form ")));
-    assert_eq!(forms.len(), 12, "{logs}");
+    let forms = Vec::from_iter(logs.lines().filter(|line| !line.contains("atropos:")));
+    assert_eq!(forms.len(), 18, "{logs}");
     for form in forms {
         assert!(form.contains("[masked DATABASE]"), "{form}");
     }

@@ -37,6 +37,8 @@ pub(in crate::real) struct ServerRecovery {
     pub(in crate::real) removed: BTreeSet<NodeId>,
     /// The hosts whose command `health` has yet to succeed after the faults.
     pub(in crate::real) unhealthy: BTreeSet<NodeId>,
+    /// The hosts that have answered the first operation of one of their own clients.
+    first_answers: BTreeSet<NodeId>,
     pub(super) writes: WriteEvidence,
     pub(super) starts_at_first_write: Option<u64>,
     pub(super) old_key: OldKey,
@@ -134,6 +136,26 @@ impl ClientPool {
         self.servers.as_ref().filter(runs)
     }
 
+    pub(super) fn follow_first_answer(&mut self, client: ClientId) {
+        let node = self.find_node_of(client);
+        if let Some(servers) = &mut self.servers {
+            servers.first_answers.insert(node);
+        }
+    }
+
+    /// True if no other host can answer for that of `client`. A host that has served beside another
+    /// one is no leader that has become a standby. A trial cut does not know how its run began.
+    pub(super) fn must_serve_again(&self, client: ClientId) -> bool {
+        let node = self.find_node_of(client);
+        let has_served_with_others =
+            |all: &ServerRecovery| all.first_answers.len() > 1 && all.first_answers.contains(&node);
+
+        !self.is_after_cut()
+            && self
+                .find_running_server(client)
+                .is_some_and(has_served_with_others)
+    }
+
     pub(super) fn reads_all_keys_at_end(&self) -> bool {
         self.servers.is_some() && self.workload.reads_all_keys_at_end()
     }
@@ -192,6 +214,12 @@ impl MaelstromClient {
             is_open(servers) && !self.has_probed && self.starts_at_answer != Some(servers.starts)
         });
         let has_time = pool.servers.as_ref().is_some_and(is_open);
+
+        let is_late = (pool.servers.as_ref()).is_some_and(|servers| now >= servers.deadline);
+        if self.awaits_own_host && is_late && pool.must_serve_again(own) {
+            let node = pool.find_node_of(own);
+            pool.account.unread_host.get_or_insert(node);
+        }
 
         let operation = match must_probe {
             true => Some(pool.generator.create_probe(own)),
@@ -275,6 +303,7 @@ impl MaelstromClient {
         drop(pool);
 
         self.has_probed = true;
+        self.awaits_own_host = false;
         self.await_convergence(ctx);
     }
 

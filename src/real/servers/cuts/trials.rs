@@ -180,6 +180,7 @@ impl Trials {
     ) -> TrialAccount {
         self.account.points = recording.points.len() as u64;
         self.account.unjudged_promises = transcript.explain_unjudged_promises();
+        self.account.lacks_promises = self.is_crash_test && transcript.count_lines() == 0;
         self.add_points(&mut recording, None);
         self.kills = order_kills(std::mem::take(&mut self.kills), &transcript.kills);
 

@@ -122,3 +122,33 @@ fn server_may_refuse_the_second_pass_of_a_watch() {
     let results = parse_results(&run_habit(&folder, "compacts", "watch").with(0));
     assert_eq!(results["operations"]["fail"], 1);
 }
+
+/// n1 passes its requests to n0. After its restart, it can be broken, and a standby never serves.
+#[test]
+fn other_host_cannot_answer_for_one_that_has_served() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+    folder.write("proxy.py", include_str!("proxy.py"));
+
+    for (role, workload, code) in [
+        ("proxy", "g-set", 0),
+        ("standby", "g-set", 0),
+        ("breaks", "g-set", 3),
+        ("proxy", "lin-kv", 0),
+        ("breaks", "lin-kv", 3),
+    ] {
+        let scenario = format!(
+            "protocol = 'servers'\nnodes = 2\nduration = '2s'\nclients = {{ count = 2, think = '100ms' }}\n\
+             faults = [{{ kind = 'crash', target = 1, at = '500ms', for = '100ms' }}]\n\
+             [servers]\nbin = 'proxy.py'\nclient = 'proxy.py'\nworkload = '{workload}'\n\
+             processes = ['{{{{ bin }}}} {{{{ \"{role}\" if id else \"store\" }}}}']\n\
+             ready_timeout = '6s'\nverify_determinism = false"
+        );
+        folder.write("test.toml", scenario);
+
+        let text = folder.atropos("run test.toml").with(code).unwrapped();
+        let is_named = text.contains("n1 has not answered the final reads");
+        assert_eq!(is_named, code == 3, "{role}, {workload}: {text}");
+    }
+}
