@@ -128,7 +128,7 @@ JOBS = [
         "files",
         1,
     ),
-    Job("sweep of Redis", "atropos sweep redis.toml --seeds 5..$((5 + n))", 1, "seeds", None, REDIS),
+    Job("sweep of Redis", "atropos sweep redis.toml --seeds 0..$n", 1, "seeds", None, REDIS),
     Job(
         "run of a server that cannot start",
         "atropos run servers.toml --set servers.ready_timeout=${n}s",

@@ -187,7 +187,7 @@ pub(crate) struct ShardFile {
     /// The runs of the seeds in the regressions file.
     pub(crate) regressions: Vec<Record>,
     pub(crate) expected_records: u64,
-    /// Says for each stored failure that could not run why.
+    /// Says for each stored failure that could not be judged why.
     pub(crate) unjudged: Vec<String>,
     pub(crate) trials: TrialAccount,
     pub(crate) pairs: Option<PairCounts>,

@@ -34,7 +34,7 @@ pub(crate) struct SweepSummary {
     pub(crate) inapplicable_faults: Map<String, Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) failed_regression_seeds: Vec<String>,
-    /// Says for each stored failure that could not run why.
+    /// Says for each stored failure that could not be judged why.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) unjudged_regressions: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]

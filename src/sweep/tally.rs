@@ -62,7 +62,7 @@ pub(crate) struct Tally<'a> {
     pub(crate) changed_regressions: u64,
     /// The spelling of each failed regression seed in its file.
     pub(crate) names: BTreeMap<ForkedSeed, SeedName>,
-    /// Says for each stored failure that could not run why.
+    /// Says for each stored failure that could not be judged why.
     pub(crate) unjudged: Vec<String>,
     pub(crate) unknown_runs: UnknownRuns,
     /// The most terms that had a leader in one run, among the runs with a crash or a partition.

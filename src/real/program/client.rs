@@ -602,6 +602,8 @@ impl MaelstromClient {
         let mut has_progress = false;
         match (&pending.operation, answer.find_result()) {
             (Operation::Drain, Some(element)) => has_progress = !element.is_nil(),
+            // This is a probe, and the open stream will bring the same events.
+            (Operation::Watch(_), _) if self.has_stream => {}
             (
                 Operation::Watch(_) | Operation::Receive(_) | Operation::FinalWatch(_),
                 Some(events),

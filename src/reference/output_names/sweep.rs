@@ -105,7 +105,7 @@ pub(super) const TABLES: &[OutputTable] = &[
             /// the failed regression seeds that have no row in `sweep.csv`; absent if there are
             /// none
             ["failed_regression_seeds"];
-            /// a message for each [stored failure](#regressions-files) that could not run; absent if
+            /// a message for each [stored failure](#regressions-files) that could not be judged; absent if
             /// there are none
             ["unjudged_regressions"];
             /// the runs with an [endless handler](#endless-handlers); absent if there are none

@@ -109,6 +109,23 @@ fn open_stream_finds_a_watch_that_goes_back() {
     }
 }
 
+/// After the restart, a watch shows that the server answers, and overtakes the stream.
+#[test]
+fn stream_may_repeat_the_events_of_a_probe() {
+    let Some(folder) = create_folder() else {
+        return;
+    };
+
+    let kill = "{ kind = 'kill', target = 0, at = '150ms', for = '100ms' }";
+    write_scenario(&folder, "lags open_streams", kill);
+
+    let options =
+        "--set servers.only_final_reads=false --set clients.until=200ms --set duration=2s";
+    folder
+        .atropos(&format!("run test.toml {STREAMS} {options}"))
+        .with(0);
+}
+
 #[test]
 #[ignore = "slow tier"]
 fn cut_ends_the_requests_of_all_sessions() {

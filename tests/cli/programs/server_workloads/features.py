@@ -42,7 +42,7 @@ class Client:
 
     def stream(self, after: int) -> Iterator[tuple[int, Any]]:
         for count in itertools.count(1):
-            time.sleep(0.05)
+            time.sleep(0.3 if flaw == "lags" else 0.05)
             if count == 8 and flaw == "rewinds":
                 after = 0
             if count == 8 and flaw == "breaks":
