@@ -71,7 +71,6 @@ impl Explanation<'_> {
             let sentence = &mut self.sentences[index];
             sentence.text = sentence.brief.take().unwrap_or_default();
         }
-        self.omit_empty_lists(&mut heights);
 
         // A list without its heading needs no mark.
         let mut has_mark = false;
@@ -89,17 +88,6 @@ impl Explanation<'_> {
             }
         }
         self.add(0, "--verbose has all steps.".to_owned(), None);
-    }
-
-    fn omit_empty_lists(&self, heights: &mut [usize]) {
-        for list in self.split_at_depth(0, 0..self.sentences.len()) {
-            let items = &heights[list.start + 1..list.end];
-            let heading = &self.sentences[list.start];
-
-            if heading.text.ends_with(':') && items.iter().all(|height| *height == 0) {
-                heights[list.start] = 0;
-            }
-        }
     }
 
     /// Returns an item with its details, or only these. A height of 0 marks an earlier omission.

@@ -446,6 +446,7 @@ impl Explanation<'_> {
     }
 
     fn list_observations(&mut self, heading: &str, observations: &[&Observation]) {
+        let first = self.sentences.len();
         if !observations.is_empty() {
             self.add(0, heading.to_owned(), None);
         }
@@ -461,6 +462,11 @@ impl Explanation<'_> {
             self.quote_observation(observation, weight);
         }
         self.count_omitted_lines(observations.len(), MAX_LINES);
+
+        let mut lines = self.sentences[first..].iter().skip(1);
+        if lines.all(|line| line.weight == Weight::Background) {
+            self.weigh(first, Weight::Background);
+        }
     }
 
     fn quote_observation(&mut self, observation: &Observation, weight: Weight) {
