@@ -36,6 +36,7 @@ settings! {
         /// Values that stay out of the scenario and its results, as a table from their names to `"shell"`
         /// or to the path of a file of variables. A template has them as `{{ secrets.NAME }}`. Logs and
         /// pages mask those of 8 or more characters.
+        #[since("0.2")]
         pub(crate) secrets: Secrets = Secrets::default(), KeyKind::NamedTexts;
         /// Commands that each host runs one after another on its empty disk, such as `initdb db`.
         /// They run once, and all seeds get a durable copy of their files.

@@ -29,7 +29,8 @@ impl ServerRecovery<'_> {
         else {
             return self
                 .doubt_starting_host()
-                .or_else(|| self.doubt_unread_host());
+                .or_else(|| self.doubt_unread_host())
+                .or_else(|| self.doubt_unwritten_host());
         };
 
         let mut detail = format!("{lack}: see {}.log", self.servers.hosts.name_files(node));
@@ -75,6 +76,19 @@ impl ServerRecovery<'_> {
             hosts.name_files(node)
         );
         (!self.servers.has_damaged_disk).then(|| CheckReport::unknown(detail))
+    }
+
+    /// The host may have become a read replica.
+    fn doubt_unwritten_host(&self) -> Option<CheckReport> {
+        let node = (self.clients.unwritten_host).filter(|_| self.have_faults_ended())?;
+        let hosts = &self.servers.hosts;
+
+        let detail = format!(
+            "{} has not accepted a write again within `ready_timeout`: see {}.log",
+            hosts.label(node),
+            hosts.name_files(node)
+        );
+        (!self.has_excuse()).then(|| CheckReport::unknown(detail))
     }
 
     fn have_faults_ended(&self) -> bool {

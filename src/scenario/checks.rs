@@ -81,6 +81,7 @@ settings! {
         /// Keys whose checks apply only where the run allows them. Any other check that the scenario
         /// turns on makes the run unknown if it is not judged. Swarm testing lists the keys that the
         /// scenario leaves to it.
+        #[since("0.2")]
         pub optional: Option<Vec<String>> = None, KeyKind::Names(ScenarioItem::CheckKey);
         /// Maximum number of steps of a search for an order of operations, for an order of the
         /// versions in transactions, or for the sum of a program's counter. If a search needs more,

@@ -38,6 +38,8 @@ const NEXT_OPERATION: ClientTimer = ClientTimer(0);
 pub(in crate::real) const TIMEOUT: ClientTimer = ClientTimer(1);
 
 const COMMIT: &str = "commit_offsets";
+/// The field with which the client of a real server says that another host than its own has answered.
+const OTHER_HOST: &str = "host";
 /// The pause after a final poll that returned nothing.
 const FINAL_POLL_PAUSE: SimDuration = SimDuration::from_ms(100);
 /// The pause after a failed final read of a real server.
@@ -114,10 +116,10 @@ pub(in crate::real) struct MaelstromClient {
     owed_writes: u32,
     /// Counts the attempts to change an old key after the final reads.
     failed_changes: u32,
-    /// True once an operation has succeeded.
-    was_served: bool,
     /// True once an operation has ended.
     has_completed: bool,
+    /// True once a write has ended, or any operation has failed.
+    has_tried_write: bool,
     /// True if the last answer names a `host`, because it is not from the client's own.
     is_elsewhere: bool,
     /// True while only other hosts have answered the probe.
@@ -325,9 +327,12 @@ impl Client<ProgramNode> for MaelstromClient {
         };
 
         let workload = self.pool.borrow().workload;
+        let has_servers = self.pool.borrow().servers.is_some();
+        let optional_fields: &[_] = if has_servers { &[OTHER_HOST] } else { &[] };
+
         let mut answer = match pending.polled {
             Some(_) => interpret_acknowledgement(COMMIT, &response),
-            None => interpret_response(workload, &pending.operation, &response),
+            None => interpret_response(workload, &pending.operation, &response, optional_fields),
         };
 
         if self.cluster.has_maelstrom_nodes && response.kind != "error" {
@@ -389,8 +394,8 @@ impl MaelstromClient {
             has_probed: false,
             owed_writes: 0,
             failed_changes: 0,
-            was_served: false,
             has_completed: false,
+            has_tried_write: false,
             is_elsewhere: false,
             awaits_own_host: false,
         }
@@ -592,7 +597,7 @@ impl MaelstromClient {
 
         let has_servers = self.pool.borrow().servers.is_some();
         let body = response.filter(|_| has_servers).map(Envelope::parse_body);
-        self.is_elsewhere = body.is_some_and(|body| body.get::<String>("host").is_some());
+        self.is_elsewhere = body.is_some_and(|body| body.get::<String>(OTHER_HOST).is_some());
 
         // The client has received the polled messages, whatever becomes of the commit.
         if let Some(polled) = pending.polled.take() {
@@ -641,6 +646,8 @@ impl MaelstromClient {
         ctx: &mut Context,
     ) {
         let operation = &pending.operation;
+        self.follow_service(ctx.id(), operation, answer);
+
         let mut pool = self.pool.borrow_mut();
         if *answer == Answer::Conflict {
             pool.account.classes[pending.index] = Some(OperationClass::Conflict);
@@ -655,9 +662,6 @@ impl MaelstromClient {
         };
 
         let is_answer = kind == Kind::Ok || *answer == Answer::Conflict;
-        if !std::mem::replace(&mut self.has_completed, true) && is_answer && !self.is_elsewhere {
-            pool.follow_first_answer(ctx.id());
-        }
         let has_left_host = self.is_elsewhere && pool.must_serve_again(ctx.id());
 
         let starts = pool.servers.as_ref().map(|servers| servers.starts);
@@ -669,7 +673,6 @@ impl MaelstromClient {
         }
 
         if kind == Kind::Ok {
-            self.was_served = true;
             pool.generator.learn_value(operation, &value);
             pool.generator.learn_change(operation);
             if matches!(operation, Operation::FinalRead | Operation::FinalScan) {
@@ -691,13 +694,16 @@ impl MaelstromClient {
             pool.account.finally_read.insert(node);
         }
         let is_stopped = pool.stage == Stage::Stopped;
+        let owes_own_write = operation.stores_data() && pool.owes_own_write(ctx.id());
         drop(pool);
 
         match operation {
             _ if is_stopped => {}
             _ if matches!(self.phase, Phase::AfterCut { .. } | Phase::LastWrite) => {
                 let pause = match kind {
-                    Kind::Ok => SimDuration::ZERO,
+                    Kind::Ok if !(owes_own_write && self.phase == Phase::LastWrite) => {
+                        SimDuration::ZERO
+                    }
                     _ => FINAL_READ_PAUSE,
                 };
                 ctx.set_timer(NEXT_OPERATION, pause);
@@ -709,6 +715,9 @@ impl MaelstromClient {
                 // The client program returns to its host by itself.
                 self.awaits_own_host = true;
                 ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
+            }
+            _ if self.phase == Phase::Convergence && owes_own_write && kind == Kind::Ok => {
+                self.await_own_write(ctx);
             }
             _ if self.phase == Phase::Convergence => self.end_probe(kind == Kind::Ok, ctx),
             _ if !self.last_operations.is_empty() => {

@@ -493,7 +493,8 @@ impl ProgramNode {
         // Maelstrom has no schema for `init_ok`.
         if step == SetupStep::Topology {
             let body = response.parse_body();
-            let checked = check_fields(name, None, &body).and_then(|()| check_message_id(&body));
+            let checked =
+                check_fields(name, None, &[], &body).and_then(|()| check_message_id(&body));
             let body = shorten_output(&response.body);
             checked
                 .map_err(|why| Failure::Setup(format!("answered `{name}` with {body}: {why}")))?;

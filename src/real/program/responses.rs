@@ -90,11 +90,12 @@ impl Answer {
     }
 }
 
-/// Interprets the response to the first request of `operation`.
+/// Interprets the response to the first request of `operation`. It may also have `optional_fields`.
 pub(super) fn interpret_response(
     workload: MaelstromWorkload,
     operation: &Operation,
     response: &Envelope,
+    optional_fields: &[&str],
 ) -> Answer {
     let body = response.parse_body();
     let (request, _) = operation.create_request();
@@ -119,7 +120,7 @@ pub(super) fn interpret_response(
             }
 
             let answer = read_result(workload, operation, field, &body);
-            answer.with_form(check_fields(request, field, &body))
+            answer.with_form(check_fields(request, field, optional_fields, &body))
         }
     }
 }
@@ -129,7 +130,7 @@ pub(super) fn interpret_acknowledgement(request: &str, response: &Envelope) -> A
     let body = response.parse_body();
     let form = match find_error(&body) {
         Ok(Some(code)) => return classify_error(code),
-        Ok(None) => check_fields(request, None, &body),
+        Ok(None) => check_fields(request, None, &[], &body),
         Err(why) => Err(why),
     };
 
@@ -197,11 +198,16 @@ fn name_result_field(workload: MaelstromWorkload, operation: &Operation) -> Opti
 pub(super) fn check_fields(
     request: &str,
     result: Option<&str>,
+    optional_fields: &[&str],
     body: &Body<'_>,
 ) -> Result<(), String> {
     check_required_fields(request, result, body)?;
 
-    let is_known = |field: &str| RESERVED_FIELDS.contains(&field) || result == Some(field);
+    let is_known = |field: &str| {
+        RESERVED_FIELDS.contains(&field)
+            || result == Some(field)
+            || optional_fields.contains(&field)
+    };
     match body.list_fields().find(|field| !is_known(field)) {
         Some(field) => Err(format!("`{request}_ok` has no field `{field}`")),
         None => Ok(()),
@@ -455,7 +461,7 @@ mod tests {
             body: body.into(),
         };
 
-        match interpret_response(workload, operation, &response) {
+        match interpret_response(workload, operation, &response, &[]) {
             Answer::Ok(value) => value.to_string(),
             Answer::Malformed { content, .. } => match content {
                 Content::Result(value) => format!("malformed {value}"),

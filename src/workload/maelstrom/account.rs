@@ -21,6 +21,8 @@ pub(crate) struct ClientAccount {
     pub(crate) finally_read: BTreeSet<NodeId>,
     /// A server that has served its client, but not the reads of all keys after the faults.
     pub(crate) unread_host: Option<NodeId>,
+    /// A server that has accepted writes beside another one, but none after the faults.
+    pub(crate) unwritten_host: Option<NodeId>,
     /// True if a write has succeeded, and `None` if clients have tried none.
     pub(crate) has_written: Option<bool>,
     /// True if servers that have accepted writes accept none within `ready_timeout` after the faults.

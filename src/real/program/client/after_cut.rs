@@ -2,7 +2,7 @@
 //! and read all keys.
 
 use super::old_key::OldKey;
-use super::recovery::{Agreement, WriteEvidence};
+use super::recovery::{Agreement, PastService, WriteEvidence};
 use super::{
     ClientPool, Context, FINAL_READ_PAUSE, MaelstromClient, NEXT_OPERATION, Phase, TIMEOUT,
 };
@@ -43,6 +43,7 @@ pub(in crate::real) struct WorkloadProgress {
     generator: Generator,
     last_process: u64,
     classes: Vec<Option<OperationClass>>,
+    service: PastService,
 }
 
 impl ClientPool {
@@ -51,6 +52,7 @@ impl ClientPool {
             generator: self.generator.clone(),
             last_process: self.last_process,
             classes: self.account.classes.clone(),
+            service: (self.servers.as_ref().map(|all| all.service.clone())).unwrap_or_default(),
         }
     }
 
@@ -78,6 +80,7 @@ impl ClientPool {
         self.generator = progress.generator;
         self.last_process = progress.last_process;
         self.account.classes = progress.classes;
+        self.access_servers().service = progress.service;
         self.stop();
     }
 
@@ -131,12 +134,14 @@ impl ClientPool {
         servers.waiting.clear();
         servers.probing.clear();
         servers.writes = WriteEvidence::Outdated;
+        servers.own_writes.clear();
         servers.old_key = OldKey::Untouched;
 
         self.account.finally_read.clear();
         self.account.lacks_write = false;
         self.account.refused_change = None;
         self.account.unread_host = None;
+        self.account.unwritten_host = None;
         self.generator.watchers.fill(Watcher::default());
         deadline
     }
@@ -206,6 +211,7 @@ impl MaelstromClient {
         self.has_stream = false;
         self.starts_at_answer = None;
         self.has_probed = false;
+        self.awaits_own_host = false;
         self.owed_writes = 0;
         self.failed_changes = 0;
         self.last_operations.clear();
@@ -266,7 +272,7 @@ impl MaelstromClient {
         pool.account.finally_read.remove(&node);
 
         // A standby need not serve its clients, but one that has done so must do it again.
-        let owes_reads = self.was_served && !pool.is_after_cut();
+        let owes_reads = pool.was_served(own);
         let deadline =
             (pool.find_running_server(own).filter(|_| owes_reads)).map(|servers| servers.deadline);
 

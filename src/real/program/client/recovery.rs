@@ -1,14 +1,16 @@
 //! What clients do around their final reads: they wait until real servers answer and have had time to
 //! converge, make sure that they accept a write, and read once more if their nodes disagree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use super::after_cut::Stage;
 use super::old_key::OldKey;
 use super::{ClientPool, Context, FINAL_READ_PAUSE, MaelstromClient, NEXT_OPERATION, Phase};
 use crate::base::{ClientId, NodeId, SimDuration, SimTime};
 use crate::history::Value;
 use crate::real::program::generator::Operation;
+use crate::real::program::responses::Answer;
 use crate::workload::MaelstromWorkload;
 
 /// The interval at which a client looks whether the others have made their final reads.
@@ -37,11 +39,23 @@ pub(in crate::real) struct ServerRecovery {
     pub(in crate::real) removed: BTreeSet<NodeId>,
     /// The hosts whose command `health` has yet to succeed after the faults.
     pub(in crate::real) unhealthy: BTreeSet<NodeId>,
-    /// The hosts that have answered the first operation of one of their own clients.
-    first_answers: BTreeSet<NodeId>,
+    pub(super) service: PastService,
+    /// For each host, the number of starts at the last write that it has accepted itself.
+    pub(super) own_writes: BTreeMap<NodeId, u64>,
     pub(super) writes: WriteEvidence,
     pub(super) starts_at_first_write: Option<u64>,
     pub(super) old_key: OldKey,
+}
+
+/// What the servers have done for their clients, and so must do again after the faults.
+#[derive(Clone, Default)]
+pub(super) struct PastService {
+    /// The clients of which an operation has succeeded.
+    served: BTreeSet<ClientId>,
+    /// The hosts that have answered the first operation of one of their own clients.
+    first_answers: BTreeSet<NodeId>,
+    /// The hosts that have accepted the first write of one of their own clients, before any failure.
+    first_writes: BTreeSet<NodeId>,
 }
 
 /// Shows whether the servers still accept writes.
@@ -136,24 +150,35 @@ impl ClientPool {
         self.servers.as_ref().filter(runs)
     }
 
-    pub(super) fn follow_first_answer(&mut self, client: ClientId) {
-        let node = self.find_node_of(client);
-        if let Some(servers) = &mut self.servers {
-            servers.first_answers.insert(node);
-        }
-    }
-
     /// True if no other host can answer for that of `client`. A host that has served beside another
-    /// one is no leader that has become a standby. A trial cut does not know how its run began.
+    /// one is no leader that has become a standby.
     pub(super) fn must_serve_again(&self, client: ClientId) -> bool {
         let node = self.find_node_of(client);
-        let has_served_with_others =
-            |all: &ServerRecovery| all.first_answers.len() > 1 && all.first_answers.contains(&node);
+        self.find_running_server(client).is_some_and(|servers| {
+            let hosts = &servers.service.first_answers;
+            hosts.len() > 1 && hosts.contains(&node)
+        })
+    }
 
-        !self.is_after_cut()
-            && self
-                .find_running_server(client)
-                .is_some_and(has_served_with_others)
+    /// True if the host of `client` has accepted writes beside another one, and so is no read
+    /// replica, but has accepted none since the last start of a server.
+    pub(super) fn owes_own_write(&self, client: ClientId) -> bool {
+        let node = self.find_node_of(client);
+        self.find_running_server(client).is_some_and(|servers| {
+            let hosts = &servers.service.first_writes;
+            let is_writer = hosts.len() > 1 && hosts.contains(&node);
+            let has_written = servers.own_writes.get(&node) == Some(&servers.starts);
+            is_writer && !has_written && servers.has_all_hosts()
+        })
+    }
+
+    pub(super) fn was_served(&self, client: ClientId) -> bool {
+        (self.servers.as_ref()).is_some_and(|all| all.service.served.contains(&client))
+    }
+
+    fn leave_time_to_converge(&mut self, now: SimTime) {
+        let converged = now + self.access_servers().time_to_converge;
+        self.final_reads = self.final_reads.max(converged);
     }
 
     pub(super) fn reads_all_keys_at_end(&self) -> bool {
@@ -201,6 +226,50 @@ impl ClientPool {
 }
 
 impl MaelstromClient {
+    /// Notes what the end of an operation shows about the host of `client`.
+    pub(super) fn follow_service(
+        &mut self,
+        client: ClientId,
+        operation: &Operation,
+        answer: &Answer,
+    ) {
+        let mut pool = self.pool.borrow_mut();
+        let (node, stage) = (pool.find_node_of(client), pool.stage);
+        let Some(servers) = &mut pool.servers else {
+            return;
+        };
+
+        let has_succeeded = answer.find_result().is_some();
+        let is_conflict = *answer == Answer::Conflict;
+        let is_write = operation.stores_data() && !is_conflict;
+        let is_own_write = is_write && has_succeeded && !self.is_elsewhere;
+        if is_own_write {
+            servers.own_writes.insert(node, servers.starts);
+        }
+
+        // A trial has only what its run had seen at the cut, and its second run must have the same.
+        if stage != Stage::Usual {
+            return;
+        }
+
+        let service = &mut servers.service;
+        service.served.extend(has_succeeded.then_some(client));
+
+        let is_first = !std::mem::replace(&mut self.has_completed, true);
+        if is_first && (has_succeeded || is_conflict) && !self.is_elsewhere {
+            service.first_answers.insert(node);
+        }
+
+        // A later write can find its host as the new leader.
+        let is_failure = self.is_elsewhere || !(has_succeeded || is_conflict);
+        if (is_write || is_failure)
+            && !std::mem::replace(&mut self.has_tried_write, true)
+            && is_own_write
+        {
+            service.first_writes.insert(node);
+        }
+    }
+
     /// Begins the final reads once the servers have answered, and have then had their time to converge.
     pub(super) fn await_convergence(&mut self, ctx: &mut Context) {
         let (now, own) = (ctx.now(), ctx.id());
@@ -251,11 +320,16 @@ impl MaelstromClient {
     /// Returns `None` if the servers have shown that they accept writes, or if their time is up.
     fn create_owed_write(&mut self, pool: &mut ClientPool, ctx: &Context) -> Option<Operation> {
         let servers = pool.find_running_server(ctx.id())?;
-        if !servers.owes_write() || !pool.is_reader(ctx.id()) {
+        let lacks_any = servers.owes_write();
+        if !(lacks_any || pool.owes_own_write(ctx.id())) || !pool.is_reader(ctx.id()) {
             return None;
         }
         if self.owed_writes >= MIN_WRITE_ATTEMPTS && ctx.now() >= servers.deadline {
-            pool.account.lacks_write = true;
+            let node = pool.find_node_of(ctx.id());
+            pool.account.lacks_write |= lacks_any;
+            if pool.owes_own_write(ctx.id()) {
+                pool.account.unwritten_host.get_or_insert(node);
+            }
             return None;
         }
 
@@ -289,6 +363,12 @@ impl MaelstromClient {
         self.start_final_reads(ctx);
     }
 
+    /// Another host has accepted the write. The client program returns to its own by itself.
+    pub(super) fn await_own_write(&mut self, ctx: &mut Context) {
+        self.pool.borrow_mut().leave_time_to_converge(ctx.now());
+        ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
+    }
+
     pub(super) fn end_probe(&mut self, has_succeeded: bool, ctx: &mut Context) {
         let mut pool = self.pool.borrow_mut();
         if !has_succeeded {
@@ -298,8 +378,7 @@ impl MaelstromClient {
             return ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
         }
 
-        let converged = ctx.now() + pool.access_servers().time_to_converge;
-        pool.final_reads = pool.final_reads.max(converged);
+        pool.leave_time_to_converge(ctx.now());
         drop(pool);
 
         self.has_probed = true;

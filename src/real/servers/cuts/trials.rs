@@ -102,7 +102,8 @@ pub(in crate::real::servers) enum TrialResult {
     },
     /// No read has succeeded, but a fault has damaged a disk beyond what a server must survive.
     Excused,
-    NotJudged,
+    /// With the reason.
+    NotJudged(String),
 }
 
 pub(in crate::real::servers) trait TrialSimulator {
@@ -472,13 +473,11 @@ impl Trials {
 
         match result {
             TrialResult::Excused => account.unjudged += 1,
-            TrialResult::NotJudged => {
+            TrialResult::NotJudged(why) => {
                 account.unjudged += 1;
                 account.unjudged_cut.get_or_insert_with(|| {
                     let cuts = String::from_iter(trial.cuts.iter().map(|cut| format!("+{cut}")));
-                    format!(
-                        "no read has succeeded after the trial cut `{cuts}`: add it to the seed"
-                    )
+                    format!("after the trial cut `{cuts}`, which you can add to the seed, {why}")
                 });
             }
             TrialResult::Failed {
@@ -497,7 +496,7 @@ impl Trials {
             }
             TrialResult::Failed { .. } | TrialResult::Passed => {}
         }
-        if !matches!(result, TrialResult::NotJudged | TrialResult::Excused) {
+        if !matches!(result, TrialResult::NotJudged(_) | TrialResult::Excused) {
             account.tried_kinds.extend(kind);
         }
     }

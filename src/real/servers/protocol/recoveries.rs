@@ -278,9 +278,11 @@ impl Recovery<'_> {
         let is_silent = outcome
             .cause()
             .is_some_and(|cause| [NO_RECOVERY, UNHEALTHY].contains(&cause.kind));
+        let no_read = || TrialResult::NotJudged("no read has succeeded".to_owned());
         if is_silent && !self.judges_recovery {
-            return TrialResult::NotJudged;
+            return no_read();
         }
+        let doubt = (outcome.checks.iter()).find(|check| check.verdict == Verdict::Unknown);
 
         // Only the second run can tell the user why a check has no result.
         if outcome.violation().is_some() || outcome.has_stopped_program() {
@@ -290,12 +292,14 @@ impl Recovery<'_> {
                 complaint: outcome.find_complaint(),
                 is_outage: has_exited || is_silent || outcome.violation().is_none(),
             }
-        } else if has_read {
+        } else if has_read && doubt.is_none() {
             TrialResult::Passed
         } else if report.is_some_and(|report| report.has_damaged_disk()) {
             TrialResult::Excused
+        } else if let Some(check) = doubt.filter(|_| has_read) {
+            TrialResult::NotJudged(check.detail.clone().unwrap_or_default())
         } else {
-            TrialResult::NotJudged
+            no_read()
         }
     }
 }

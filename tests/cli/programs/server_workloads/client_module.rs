@@ -123,32 +123,52 @@ fn server_may_refuse_the_second_pass_of_a_watch() {
     assert_eq!(results["operations"]["fail"], 1);
 }
 
-/// n1 passes its requests to n0. After its restart, it can be broken, and a standby never serves.
-#[test]
-fn other_host_cannot_answer_for_one_that_has_served() {
+/// n1 passes its requests to n0. After its restart, it answers nothing (`breaks`), only reads
+/// (`freezes`), or does not listen (`hides`). A `standby` never serves, and a `replica` never writes.
+fn judge_proxies(faults: &str, servers: &str) {
     let Some(folder) = create_folder() else {
         return;
     };
     folder.write("proxy.py", include_str!("proxy.py"));
 
-    for (role, workload, code) in [
-        ("proxy", "g-set", 0),
-        ("standby", "g-set", 0),
-        ("breaks", "g-set", 3),
-        ("proxy", "lin-kv", 0),
-        ("breaks", "lin-kv", 3),
+    let unread = Some("n1 has not answered the final reads");
+    let unwritten = Some("n1 has not accepted a write again");
+
+    for (role, workload, doubt) in [
+        ("proxy", "g-set", None),
+        ("standby", "g-set", None),
+        ("replica", "g-set", None),
+        ("breaks", "g-set", unread),
+        ("freezes", "g-set", unwritten),
+        ("hides", "g-set", Some("n1 has not listened again")),
+        ("proxy", "lin-kv", None),
+        ("breaks", "lin-kv", unread),
+        ("freezes", "lin-kv", unwritten),
     ] {
         let scenario = format!(
-            "protocol = 'servers'\nnodes = 2\nduration = '2s'\nclients = {{ count = 2, think = '100ms' }}\n\
-             faults = [{{ kind = 'crash', target = 1, at = '500ms', for = '100ms' }}]\n\
+            "protocol = 'servers'\nnodes = 2\nduration = '2s'\nclients = {{ count = 4, think = '100ms' }}\n\
+             {faults}\n\
              [servers]\nbin = 'proxy.py'\nclient = 'proxy.py'\nworkload = '{workload}'\n\
              processes = ['{{{{ bin }}}} {{{{ \"{role}\" if id else \"store\" }}}}']\n\
-             ready_timeout = '6s'\nverify_determinism = false"
+             ready_timeout = '6s'\nverify_determinism = false\n{servers}"
         );
         folder.write("test.toml", scenario);
 
+        let code = if doubt.is_some() { 3 } else { 0 };
         let text = folder.atropos("run test.toml").with(code).unwrapped();
-        let is_named = text.contains("n1 has not answered the final reads");
-        assert_eq!(is_named, code == 3, "{role}, {workload}: {text}");
+        let is_named = doubt.is_none_or(|doubt| text.contains(doubt));
+        assert!(is_named, "{role}, {workload}: {text}");
+        assert!(!text.contains("malformed"), "{role}, {workload}: {text}");
     }
+}
+
+#[test]
+fn other_host_cannot_answer_for_one_that_has_served() {
+    let faults = "faults = [{ kind = 'crash', target = 1, at = '500ms', for = '100ms' }]";
+    judge_proxies(faults, "");
+}
+
+#[test]
+fn other_host_cannot_answer_after_trial_cut() {
+    judge_proxies("", "trial_cuts = 3");
 }

@@ -3,6 +3,7 @@
 
 import json
 import os
+import signal
 import socket
 import sys
 
@@ -25,19 +26,36 @@ def execute(data, kind, key=None, *values):
 
 
 def run_server(role):
-    is_broken = role == "standby" or (role == "breaks" and os.path.exists("started"))
+    has_restarted = os.path.exists("started")
+    is_broken = role == "standby" or (role == "breaks" and has_restarted)
+    only_reads = role == "replica" or (role == "freezes" and has_restarted)
     os.makedirs("started", exist_ok=True)
     os.sync()
 
     data = {}
+    for record in sorted(os.listdir("started"), key=lambda name: json.loads(name)[0]):
+        execute(data, *json.loads(record)[1])
+
+    if role == "hides" and has_restarted:
+        signal.pause()
+
     listener = socket.create_server(("", 7000))
     while True:
         with listener.accept()[0] as peer:
             line = peer.makefile().readline()
-            if line and not is_broken:
-                request = json.loads(line)
-                answer = execute(data, *request) if role == "store" else ask("n0", request)
-                peer.sendall(json.dumps(answer).encode() + b"\n")
+            if not line or is_broken:
+                continue
+
+            request = json.loads(line)
+            is_write = request[0] in ("write", "cas")
+            if is_write and only_reads:
+                continue
+            if is_write and role == "store":
+                os.mkdir("started/" + json.dumps([len(os.listdir("started")), request]))
+                os.sync()
+
+            answer = execute(data, *request) if role == "store" else ask("n0", request)
+            peer.sendall(json.dumps(answer).encode() + b"\n")
 
 
 class Client:
