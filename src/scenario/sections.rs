@@ -22,6 +22,7 @@ pub(crate) const TOP: Section = Section {
     keys: keys! {
         /// Version of the format, in the files that atropos writes for a run. Later releases use it to
         /// repeat that run. Leave it out of your own files.
+        #[since("0.2")]
         format = None, KeyKind::count(1..=1_000, "");
         /// One or two sentences that describe what the scenario shows.
         description = None, KeyKind::Text;

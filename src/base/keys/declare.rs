@@ -185,10 +185,11 @@ In `settings!`, `fn read(settings: &Settings) -> Self;` must follow the struct."
 /// Declares a list of scenario keys, such as `seed = 0, KeyKind::Seed;` for a seed with the
 /// default 0.
 macro_rules! keys {
-    ($($(#[doc = $doc:literal])+ $key:ident = $default:tt, $kind:expr;)+) => {{
+    ($($(#[doc = $doc:literal])+ $(#[since($since:literal)])? $key:ident = $default:tt, $kind:expr;)+) => {{
         use $crate::base::keys::{Key, declare};
         &const { [$(Key {
             default: keys!(@toml $default),
+            $(since: $since,)?
             ..Key::new(stringify!($key), $kind, declare::strip_leading_space(concat!($($doc),+)))
         }),+] }
     }};
