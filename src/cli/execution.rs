@@ -302,19 +302,30 @@ pub(super) fn repeat_and_find_cause_time(
     let (runner, interrupt) = (session.runner, &session.interrupt);
     let outcome = run_guarded(runner, &scenario, seed.seed, &mut (), interrupt).ok()?;
 
+    let cause = find_cause_time(&scenario, &outcome, session)?;
+    Some((outcome, cause))
+}
+
+/// Records the run that had `outcome`. Returns `None` if it has no violation with a known cause.
+pub(super) fn find_cause_time(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    session: &CommandContext,
+) -> Option<SimTime> {
+    let (runner, interrupt) = (session.runner, &session.interrupt);
     let violation = outcome.violation()?.at;
     if !is_in_timeline(outcome.counters.events, violation, outcome.ended) {
         return None;
     }
 
     let may_continue = || !interrupt.is_interrupted() && !interrupt.is_past_deadline();
-    let timeline = Timeline::record_failure(runner, &scenario, &outcome, &may_continue);
+    let timeline = Timeline::record_failure(runner, scenario, outcome, &may_continue);
     if timeline.describe_reached_limit().is_some() {
         return None;
     }
 
-    let cause = timeline.find_cause_time(&outcome)?;
-    Some((outcome, cause.min(violation.unwrap_or(cause))))
+    let cause = timeline.find_cause_time(outcome)?;
+    Some(cause.min(violation.unwrap_or(cause)))
 }
 
 /// Estimates whether one timeline holds all events up to the violation. Otherwise, it cannot show

@@ -17,7 +17,7 @@ use super::{CommandContext, CommandError, ExitCode, Result};
 use crate::base::{ForkedSeed, pluralize};
 use crate::check::Verdict;
 use crate::faults::{TrialAccount, TrialOrder};
-use crate::guard::{FinishedRun, Verification};
+use crate::guard::{FinishedRun, Verification, count_threads_of_trials};
 use crate::guard::{RunFunction, RunProgress, Stopwatch};
 use crate::report::FileBatch;
 use crate::report::palette::{FAINT, WARNING, style_text};
@@ -236,6 +236,7 @@ fn order_trials(time: Option<(Stopwatch, f64)>, progress: Arc<RunProgress>) -> T
     TrialOrder {
         max_trials: time.map(|_| u64::MAX),
         listener: Some(Arc::new(follow)),
+        threads: count_threads_of_trials(),
         ..TrialOrder::default()
     }
 }

@@ -30,6 +30,8 @@ pub(crate) struct TrialOrder {
     /// If set, a run that fails by itself has trials too.
     pub(crate) focus: Option<TrialFocus>,
     pub(crate) listener: Option<TrialListener>,
+    /// For the trials of a crash test. At least 1.
+    pub(crate) threads: usize,
 }
 
 /// A known failure, which the trials look for in a similar run.
@@ -127,6 +129,7 @@ impl Default for TrialOrder {
             max_suspects: 3,
             focus: None,
             listener: None,
+            threads: 1,
         }
     }
 }

@@ -52,7 +52,7 @@ pub(crate) use memory::{
     MEMORY_LIMIT_HINT, MemoryGuard, find_free_address_space, has_exhausted_memory, read_peak_memory,
 };
 pub(crate) use pool::{MAX_UNDELIVERED, in_batches, in_order_with_window};
-pub(crate) use pool::{Stopwatch, count_available_threads, in_order};
+pub(crate) use pool::{Stopwatch, count_available_threads, count_threads_of_trials, in_order};
 pub(crate) use program_sources::list_program_sources;
 pub(crate) use run_progress::RunProgress;
 pub(crate) use trail::DigestTrail;

@@ -27,6 +27,12 @@ pub fn count_available_threads() -> usize {
     available_parallelism().map_or(1, usize::from)
 }
 
+/// Each thread of a crash test has its own copy of the files, so more would mainly cost memory.
+pub(crate) fn count_threads_of_trials() -> usize {
+    const MAX_THREADS: usize = 8;
+    (count_available_threads().min(count_affordable_threads())).clamp(1, MAX_THREADS)
+}
+
 /// Runs the tasks 0 to `count - 1`. The current thread passes their results to `deliver` in this
 /// order.
 pub fn in_order<T: Send, E: From<io::Error>>(

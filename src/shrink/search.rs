@@ -393,7 +393,7 @@ impl<'a> Search<'a> {
                 complaint: self.complaint.clone(),
                 cuts,
             }),
-            listener: None,
+            ..TrialOrder::default()
         };
 
         // The first run goes on behind the cut.

@@ -194,6 +194,19 @@ fn long_sweep_shows_a_failure_at_once() {
     );
 }
 
+/// The search for the cause records the run, which takes far longer than the sweep.
+#[test]
+fn failure_of_long_run_is_told_before_its_cause_is_known() {
+    let folder = Folder::new("announced");
+    folder.write(
+        "stale.toml",
+        "protocol = 'raft'\nduration = '20s'\nraft.reads = 'stale'\ncheck.levels = ['linearizable']",
+    );
+
+    let ended = folder.atropos("sweep stale.toml --seeds 0..1").with(1);
+    assert!(ended.err.starts_with("found linearizab"), "{}", ended.err);
+}
+
 #[test]
 fn failed_scenarios_are_reported_first() {
     let folder = Folder::new("order");

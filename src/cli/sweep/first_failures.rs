@@ -10,7 +10,6 @@ pub(super) struct FirstFailure {
     pub(super) seed: ForkedSeed,
     pub(super) is_regression: bool,
     pub(super) reason: String,
-    pub(super) replay: String,
     /// Only a violation can be shrunk.
     pub(super) shrink: Option<String>,
     /// Shows where a second run of the seed differed. It is empty for other failures.
@@ -23,6 +22,7 @@ impl FirstFailure {
     pub(super) fn format_for_report(
         &self,
         [seeds, regressions]: [u64; 2],
+        replay: &str,
         closing: Option<&str>,
         width: usize,
     ) -> String {
@@ -31,8 +31,8 @@ impl FirstFailure {
         let heading = wrap_text(&format!("{kind} in {counts}"), width);
         let mut text = format!("{heading}\n{}\n", self.format_reason(width));
 
-        if closing != Some(&self.replay) {
-            text += &format!("  {}\n", self.replay);
+        if closing != Some(replay) {
+            text += &format!("  {replay}\n");
         }
         if let Some(shrink) = &self.shrink {
             text += &format!("  {shrink}\n");

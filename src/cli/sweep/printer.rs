@@ -10,7 +10,7 @@ use super::first_failures::{FirstFailure, label_seed};
 use super::has_short_report;
 use super::report::SweepReport;
 use crate::base::{ForkedSeed, SimTime};
-use crate::cli::execution::{find_cause_time_of_record, report_nondeterminism};
+use crate::cli::execution::{find_cause_time, find_cause_time_of_record, report_nondeterminism};
 use crate::cli::progress_bar::create_progress_bar;
 use crate::cli::warnings::{print_message, print_warning};
 use crate::cli::{CommandContext, ExitCode};
@@ -25,6 +25,8 @@ use crate::sweep::{CountedRun, Reporter, Sweep, SweepPlan, can_shrink};
 /// A longer sweep shows each new kind of failure at once. In a shorter one, the report comes soon
 /// enough.
 const MAX_SILENT_SECONDS: f64 = 5.0;
+/// The cause of a failure after more events takes about half a second to find.
+const MAX_SILENT_EVENTS: u64 = 50_000;
 
 pub(in crate::cli) struct SweepPrinter<'p, 's> {
     pub(in crate::cli) session: &'p mut CommandContext<'s>,
@@ -186,27 +188,28 @@ impl<'p, 's> SweepPrinter<'p, 's> {
             return Ok(());
         }
 
-        let scenario = sweep.plan.scenarios[place].select_scenario(&seed);
-        if known.may_precede(record) {
+        let may_follow_known = known.may_precede(record);
+        if may_follow_known {
             let kind = shorten_kind_name(&record.failure_kind).to_owned();
             self.shown[place].later_kinds.insert(seed.clone(), kind);
-        } else if is_first_of_new_kind
-            && let Some(cause) = find_cause_time_of_record(scenario, record, self.session)
-        {
-            self.shown[place].cause_times.insert(seed.clone(), cause);
         }
+        let needs_cause = is_first_of_new_kind && !may_follow_known;
 
         let report = create_report(sweep, place, &self.shown, self.options);
         if has_short_report(self.session) {
             // A regression seed may have shown this kind already.
-            if report
-                .shown
-                .first_failures
-                .iter()
-                .all(|first| first.kind != record.failure_kind)
-            {
+            let mut shown = report.shown.first_failures.iter();
+            if shown.all(|first| first.kind != record.failure_kind) {
                 let failure = describe_first_failure(&report, run)?;
                 self.shown[place].first_failures.push(failure);
+            }
+
+            if needs_cause {
+                let has_programs = execution.is_some_and(|run| run.outcome.program.is_some());
+                if has_programs || record.counters.events > MAX_SILENT_EVENTS {
+                    self.announce_failures(sweep);
+                }
+                self.add_cause_time(sweep, run);
             }
             return Ok(());
         }
@@ -218,14 +221,39 @@ impl<'p, 's> SweepPrinter<'p, 's> {
 
         let label = label_seed(is_regression);
         let reason = style_text(BAD, &record.reason);
-        let replay = report.format_replay_command(&seed);
         let kind = report.name_further_kind(record, is_regression);
-        writeln!(text, "{label} {seed}  {reason}{kind}  {replay}")?;
+        write!(text, "{label} {seed}  {reason}{kind}")?;
+
+        if needs_cause {
+            text.flush()?;
+            self.add_cause_time(sweep, run);
+        }
+
+        let report = create_report(sweep, place, &self.shown, self.options);
+        let text = self.session.choose_output_stream();
+        writeln!(text, "  {}", report.format_replay_command(&seed))?;
 
         if let Some(mismatch) = execution.and_then(|execution| execution.mismatch.as_ref()) {
             report_nondeterminism(mismatch, text)?;
         }
         text.flush()
+    }
+
+    /// Records the run, which takes far longer than the run itself. So tell the failure first.
+    fn add_cause_time(&mut self, sweep: &Sweep<'_>, run: CountedRun<'_>) {
+        let seed = run.record.forked_seed();
+        let scenario = sweep.plan.scenarios[run.place].select_scenario(&seed);
+
+        let cause = match run.execution {
+            Some(execution) if execution.mismatch.is_some() => None,
+            Some(execution) => find_cause_time(
+                &scenario.with_forks(&seed),
+                &execution.outcome,
+                self.session,
+            ),
+            None => find_cause_time_of_record(scenario, run.record, self.session),
+        };
+        (self.shown[run.place].cause_times).extend(cause.map(|cause| (seed, cause)));
     }
 
     /// Shows on stderr the kinds of failure that were found since the last call.
@@ -334,7 +362,6 @@ fn describe_first_failure(
         kind: kind.clone(),
         is_regression,
         reason: violation.map_or_else(|| record.reason.clone(), format_lines_of_violation),
-        replay: report.format_replay_command(&seed),
         shrink: can_shrink(record).then(|| report.format_shrink_command(&seed)),
         difference: String::from_utf8_lossy(&difference).into_owned(),
         seed,

@@ -240,7 +240,8 @@ impl SweepReport<'_> {
         let closing = self.format_first_replay_command();
         for failure in self.shown.first_failures.iter().take(MAX_KINDS) {
             let counts = self.count_failures_of_kind(&failure.kind);
-            let paragraph = failure.format_for_report(counts, closing.as_deref(), width);
+            let replay = self.format_replay_command(&failure.seed);
+            let paragraph = failure.format_for_report(counts, &replay, closing.as_deref(), width);
             writeln!(text, "{paragraph}")?;
         }
 

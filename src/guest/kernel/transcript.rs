@@ -1,7 +1,7 @@
 //! What the workload of a crash test has printed, and where a kill can come between its calls.
 
 use std::ops::Range;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::content::{PAGE_BYTES, find_pages};
 
@@ -36,7 +36,7 @@ pub(crate) struct KillPosition {
     /// The numbers of the changes that the call has made.
     pub(crate) call: Range<u64>,
     /// Such as ``the removal of `data/a` ``.
-    pub(crate) description: Rc<str>,
+    pub(crate) description: Arc<str>,
     pub(crate) stage: CallStage,
     pub(crate) lines: usize,
 }
@@ -156,7 +156,7 @@ impl Transcript {
         };
         let within = (0..count).map(|index| CallStage::Within(find_border(index) - written.start));
 
-        let description = Rc::from(description);
+        let description = Arc::from(description);
         for stage in [CallStage::Before]
             .into_iter()
             .chain(within)
@@ -164,7 +164,7 @@ impl Transcript {
         {
             self.kills.push(KillPosition {
                 call: call.clone(),
-                description: Rc::clone(&description),
+                description: Arc::clone(&description),
                 stage,
                 lines: self.count_lines(),
             });

@@ -4,6 +4,7 @@
 
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use super::cuts::PendingStop;
 use super::deployment::{Machine, Phase, refuse_after};
@@ -200,7 +201,7 @@ impl ServerNode {
         );
 
         machine.pending_stop = Some(PendingStop {
-            disk: Rc::new(disk),
+            disk: Arc::new(disk),
             stop: DiskStop::kill_at(&kill),
         });
         self.stop_hosts(true, ctx);

@@ -66,6 +66,27 @@ fn careful_replacement_passes_in_all_states() {
     assert!(text.contains("all were tried."), "{text}");
 }
 
+/// The first state that fails takes longest, so that another thread finds a later one before it.
+#[test]
+fn result_is_the_same_on_one_processor() {
+    let run = "for name in a b c d; do echo $name >$name; done; echo saved";
+    let slow = "i=0; while [ $i -lt 20000 ]; do i=$((i + 1)); done";
+    let failing = format!("[ -e d ] || [ ! -e b ] || {{ [ -s b ] || {{ {slow}; }}; exit 1; }}");
+
+    for (check, code) in [("true", 0), (&*failing, 1)] {
+        let [one, all] = ["taskset -cp 0 $$ >/dev/null", "true"].map(|setup| {
+            let folder = Folder::new("crash-test");
+            let mut command = folder.command_after(setup, "crash-test --json");
+            command.args(["--run", run, "--check", check]);
+
+            let mut results = parse_results(&Ended::new(command.output().unwrap()).with(code));
+            results["wall_seconds"].take();
+            results
+        });
+        assert_eq!(one, all);
+    }
+}
+
 #[test]
 fn missing_sync_of_the_folder_is_named() {
     let run = "echo new >next; sync next; mv next file";

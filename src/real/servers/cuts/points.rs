@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use super::recording::{Past, Recording};
 use crate::base::{Digest, NodeId, Seed, SimDuration, SimTime, TrialCut};
@@ -49,7 +50,7 @@ pub(in crate::real::servers) struct ClusterCopy {
 }
 
 pub(super) struct HostCopy {
-    pub(super) disk: Rc<DiskCopy>,
+    pub(super) disk: Arc<DiskCopy>,
     installed: BTreeMap<&'static str, String>,
     conduct: BTreeMap<String, Conduct>,
     is_damaged: bool,
@@ -57,7 +58,7 @@ pub(super) struct HostCopy {
 
 /// The disk that a host gets at its next start. Until then, the host does nothing.
 pub(in crate::real::servers) struct PendingStop {
-    pub(in crate::real::servers) disk: Rc<DiskCopy>,
+    pub(in crate::real::servers) disk: Arc<DiskCopy>,
     pub(in crate::real::servers) stop: DiskStop,
 }
 
@@ -141,7 +142,7 @@ impl Deployment {
             machine.conduct.clone_from(&host.conduct);
             machine.has_older_damage = host.is_damaged;
             machine.pending_stop = Some(PendingStop {
-                disk: Rc::clone(&host.disk),
+                disk: Arc::clone(&host.disk),
                 stop: self.conditions.select_stop(node, copy.node, stop),
             });
         }
@@ -160,7 +161,7 @@ impl Deployment {
     fn copy_cluster(&self, node: NodeId, at: SimTime) -> ClusterCopy {
         let copy_host = |machine: &Machine| {
             Some(HostCopy {
-                disk: Rc::new(machine.host.as_ref()?.copy_disk(at)),
+                disk: Arc::new(machine.host.as_ref()?.copy_disk(at)),
                 installed: machine.installed.clone(),
                 conduct: machine.conduct.clone(),
                 is_damaged: machine.is_damaged(),
@@ -308,7 +309,7 @@ impl ServerNode {
             if let Some(host) = &machine.host
                 && deployment.conditions.is_cut(node, self.id)
             {
-                let disk = Rc::new(host.copy_disk(now));
+                let disk = Arc::new(host.copy_disk(now));
                 machine.pending_stop = Some(PendingStop { disk, stop });
             }
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::rc::Rc;
+use std::sync::Arc;
 
 use super::points::ClusterCopy;
 use crate::base::{ClientId, Digest, Draw, NodeId, RandomStream, RandomStreamId, Seed, SimTime};
@@ -36,7 +36,7 @@ pub(in crate::real::servers) struct Recording {
     /// The sum over all points.
     bytes: u64,
     /// The latest copy of each disk.
-    disks: BTreeMap<usize, Rc<DiskCopy>>,
+    disks: BTreeMap<usize, Arc<DiskCopy>>,
 
     /// Each event with the number of points that cannot have influenced it.
     history: Vec<(usize, Event)>,
@@ -228,7 +228,7 @@ impl Recording {
         let mut bytes = 0;
         for (index, host) in copy.hosts.iter().enumerate() {
             if let Some(host) = host
-                && let Some(earlier) = self.disks.insert(index, Rc::clone(&host.disk))
+                && let Some(earlier) = self.disks.insert(index, Arc::clone(&host.disk))
             {
                 bytes += host.disk.count_own_bytes(&earlier);
             }

@@ -1,7 +1,8 @@
 //! Decides which cuts of a run are tried, and in which order.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::rc::Rc;
+use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use super::kills::order_kills;
 use super::points::ClusterCopy;
@@ -37,7 +38,7 @@ pub(in crate::real::servers) struct Trials {
 
     groups: BTreeMap<CrashKind, Group>,
     /// Each index of a position, with the copy of the next point.
-    kills: VecDeque<(Rc<ClusterCopy>, usize)>,
+    kills: VecDeque<(Arc<ClusterCopy>, usize)>,
     /// In a crash test, each tried state with its number of printed lines.
     seen: BTreeSet<(u64, usize)>,
     /// True if some state can never be tried.
@@ -47,6 +48,11 @@ pub(in crate::real::servers) struct Trials {
     outages: Vec<Vec<TrialCut>>,
     /// True if the first trial has made a host catch up.
     has_catch_up: bool,
+    /// The account has only the trials that have ended.
+    begun_trials: u64,
+    begun_kills: u64,
+    /// Counts the searches that have found no new state.
+    idle_turns: u64,
     account: TrialAccount,
 }
 
@@ -62,7 +68,7 @@ struct Group {
 struct Candidate {
     point: u32,
     behind: Option<NodeId>,
-    copy: Rc<ClusterCopy>,
+    copy: Arc<ClusterCopy>,
     source: Source,
     states: StateWalk,
 }
@@ -72,15 +78,15 @@ enum Source {
     /// With the index of the point.
     Run(usize),
     /// The recovery from this cut, with the workload before it and the events up to the point.
-    Trial(TrialCut, Rc<Past>, Vec<Event>),
+    Trial(TrialCut, Arc<Past>, Vec<Event>),
 }
 
 /// One recovery to simulate.
 pub(in crate::real::servers) struct Trial {
     pub(in crate::real::servers) cuts: Vec<TrialCut>,
-    pub(in crate::real::servers) copy: Rc<ClusterCopy>,
+    pub(in crate::real::servers) copy: Arc<ClusterCopy>,
     pub(in crate::real::servers) stop: DiskStop,
-    pub(in crate::real::servers) past: Rc<Past>,
+    pub(in crate::real::servers) past: Arc<Past>,
     /// In a crash test, the number of lines on the stdin of the check.
     pub(in crate::real::servers) lines: usize,
     /// If set, the points of the recovery are wanted.
@@ -107,17 +113,28 @@ pub(in crate::real::servers) enum TrialResult {
 }
 
 pub(in crate::real::servers) trait TrialSimulator {
+    /// Returns how many trials may be announced, but not yet simulated.
+    fn count_places(&self) -> usize {
+        1
+    }
+
+    /// The trials are simulated in the order of their announcements, unless they end early.
+    fn announce(&mut self, _: &Arc<Trial>) {}
+
     /// Returns the result, the number of events, and the recording that `trial` asks for.
     fn simulate(&mut self, trial: &Trial) -> (TrialResult, u64, Option<Recording>);
 
     fn is_interrupted(&mut self) -> bool;
 }
 
+/// A trial, or `None` for the repetition of a state, with the hash of its kind.
+type OpenTrial = (Option<Arc<Trial>>, Option<u64>);
+
 enum Choice {
     /// With the hash of its kind. A kill has none.
     Trial(Trial, Option<u64>),
     /// Another trial has had this state.
-    Repetition,
+    Repetition(Option<u64>),
     /// The search for a new state goes on in the next call.
     Later,
     End,
@@ -153,6 +170,9 @@ impl Trials {
             has_gap: false,
             outages: Vec::new(),
             has_catch_up: false,
+            begun_trials: 0,
+            begun_kills: 0,
+            idle_turns: 0,
             account: TrialAccount::default(),
         })
     }
@@ -166,6 +186,14 @@ impl Trials {
             max_bytes: MAX_COPIED_BYTES,
             // An earlier cut has fewer faults before it.
             keeps_first: self.find_focus(0).is_some(),
+        }
+    }
+
+    /// The trials of servers add points, among which the next ones are chosen.
+    pub(in crate::real::servers) fn count_threads(&self) -> usize {
+        match self.is_crash_test {
+            true => self.order.threads,
+            false => 1,
         }
     }
 
@@ -185,36 +213,35 @@ impl Trials {
         self.add_points(&mut recording, None);
         self.kills = order_kills(std::mem::take(&mut self.kills), &transcript.kills);
 
-        let mut idle_turns = 0;
+        let mut open = VecDeque::new();
+        let mut end = None;
+
         let coverage = loop {
             if self.account.suspects.len() == self.order.max_suspects {
                 break Coverage::UntilFailure;
             }
-            let choice = self.choose_trial(&recording, transcript);
-            if matches!(choice, Choice::End) {
-                break self.find_gap(transcript);
-            }
 
-            // A turn without a new state costs about as much as a trial.
-            if self.account.trials.max(idle_turns) >= self.max_trials {
-                break Coverage::UntilCount;
-            }
-            let is_late =
-                (self.order.listener.as_ref()).is_some_and(|goes_on| !goes_on(&self.account));
-            if is_late || simulator.is_interrupted() {
-                break Coverage::UntilTime;
-            }
+            let is_late = simulator.is_interrupted()
+                || (self.order.listener.as_ref()).is_some_and(|goes_on| !goes_on(&self.account));
 
-            let Choice::Trial(trial, kind) = choice else {
-                idle_turns += u64::from(matches!(choice, Choice::Later));
+            if end.is_none() && open.len() < simulator.count_places() {
+                match self.begin_trial((&recording, transcript), is_late, simulator) {
+                    ControlFlow::Continue(begun) => open.extend(begun),
+                    ControlFlow::Break(coverage) => end = Some(coverage),
+                }
                 continue;
-            };
-            let (result, events, recovery) = simulator.simulate(&trial);
+            }
 
-            self.count_trial(&trial, kind, &result, events);
-            if let Some(mut recovery) = recovery.filter(|_| result == TrialResult::Passed) {
-                self.has_catch_up |= self.account.trials == 1 && trial.behind.is_some();
-                self.add_points(&mut recovery, Some(&trial));
+            // Those that no thread has started would take more time.
+            if is_late && open.len() > self.count_threads() {
+                open.truncate(self.count_threads());
+                end = Some(Coverage::UntilTime);
+            }
+
+            match open.pop_front() {
+                Some((Some(trial), kind)) => self.finish_trial(&trial, kind, simulator),
+                Some((None, kind)) => self.account.tried_kinds.extend(kind),
+                None => break end.expect("the trials have ended"),
             }
         };
 
@@ -227,6 +254,58 @@ impl Trials {
         self.account.coverage = self.is_crash_test.then_some(coverage);
         self.account.is_unfinished = coverage == Coverage::UntilTime;
         self.account
+    }
+
+    /// Continues with nothing if the search for a new state goes on.
+    fn begin_trial(
+        &mut self,
+        (recording, transcript): (&Recording, &Transcript),
+        is_late: bool,
+        simulator: &mut dyn TrialSimulator,
+    ) -> ControlFlow<Coverage, Option<OpenTrial>> {
+        let choice = self.choose_trial(recording, transcript);
+        if matches!(choice, Choice::End) {
+            return ControlFlow::Break(self.find_gap(transcript));
+        }
+
+        // A turn without a new state costs about as much as a trial.
+        if self.begun_trials.max(self.idle_turns) >= self.max_trials {
+            return ControlFlow::Break(Coverage::UntilCount);
+        }
+        if is_late {
+            return ControlFlow::Break(Coverage::UntilTime);
+        }
+
+        ControlFlow::Continue(match choice {
+            Choice::Trial(trial, kind) => {
+                self.begun_trials += 1;
+                self.begun_kills += u64::from(kind.is_none());
+
+                let trial = Arc::new(trial);
+                simulator.announce(&trial);
+                Some((Some(trial), kind))
+            }
+            Choice::Repetition(kind) => Some((None, kind)),
+            Choice::Later | Choice::End => {
+                self.idle_turns += 1;
+                None
+            }
+        })
+    }
+
+    fn finish_trial(
+        &mut self,
+        trial: &Trial,
+        kind: Option<u64>,
+        simulator: &mut dyn TrialSimulator,
+    ) {
+        let (result, events, recovery) = simulator.simulate(trial);
+
+        self.count_trial(trial, kind, &result, events);
+        if let Some(mut recovery) = recovery.filter(|_| result == TrialResult::Passed) {
+            self.has_catch_up |= self.account.trials == 1 && trial.behind.is_some();
+            self.add_points(&mut recovery, Some(trial));
+        }
     }
 
     /// Call this function when no trial is left.
@@ -262,7 +341,7 @@ impl Trials {
             group.points += 1;
 
             let kills = std::mem::replace(&mut earlier_kills, point.kills)..point.kills;
-            let Some(copy) = point.copy.take().map(Rc::new) else {
+            let Some(copy) = point.copy.take().map(Arc::new) else {
                 self.has_gap = true;
                 continue;
             };
@@ -277,13 +356,13 @@ impl Trials {
                         || wanted != preferred;
 
                 let follow = |Trial { cuts, past, .. }: &Trial| {
-                    Source::Trial(cuts[0], Rc::clone(past), recording.cut_history(index))
+                    Source::Trial(cuts[0], Arc::clone(past), recording.cut_history(index))
                 };
 
                 let candidate = Candidate {
                     point: recording.points[index].number,
                     behind: recording.points[index].behind.filter(|_| !self.is_alone),
-                    copy: Rc::clone(&copy),
+                    copy: Arc::clone(&copy),
                     source: trial.map_or(Source::Run(index), follow),
                     states: StateWalk::new(preferred, is_random_next, self.is_alone),
                 };
@@ -297,7 +376,7 @@ impl Trials {
 
             if self.is_crash_test {
                 self.kills
-                    .extend(kills.map(|index| (Rc::clone(&copy), index)));
+                    .extend(kills.map(|index| (Arc::clone(&copy), index)));
             }
         }
     }
@@ -311,8 +390,7 @@ impl Trials {
     }
 
     fn choose_trial(&mut self, recording: &Recording, transcript: &Transcript) -> Choice {
-        let TrialAccount { trials, kills, .. } = self.account;
-        let is_kill_due = kills < FIRST_KILLS || trials.is_multiple_of(2);
+        let is_kill_due = self.begun_kills < FIRST_KILLS || self.begun_trials.is_multiple_of(2);
 
         let cut = match is_kill_due && !self.kills.is_empty() {
             true => Choice::End,
@@ -329,8 +407,7 @@ impl Trials {
         // The next point can often leave the same state.
         let hash_state = || trial.copy.read_disk().stop(trial.stop).hash_all();
         if self.is_crash_test && !self.seen.insert((hash_state(), trial.lines)) {
-            self.account.tried_kinds.extend(kind);
-            return Choice::Repetition;
+            return Choice::Repetition(kind);
         }
         Choice::Trial(trial, kind)
     }
@@ -348,7 +425,7 @@ impl Trials {
                 position: (index + 1).try_into().ok()?,
             }],
             stop: DiskStop::kill_at(kill),
-            past: Rc::new(past),
+            past: Arc::new(past),
             lines: kill.lines,
             sampling: None,
             is_mixed: false,
@@ -381,7 +458,7 @@ impl Trials {
                 continue;
             };
 
-            let (point, copy) = (candidate.point, Rc::clone(&candidate.copy));
+            let (point, copy) = (candidate.point, Arc::clone(&candidate.copy));
             let (source, behind) = (candidate.source.clone(), candidate.behind);
             group.trials += 1;
             group.candidates.push_back(candidate);
@@ -401,7 +478,7 @@ impl Trials {
                 behind,
                 cuts,
                 stop: DiskStop::PowerCut(survivors),
-                past: Rc::new(Past { history, progress }),
+                past: Arc::new(Past { history, progress }),
                 lines: copy.lines,
                 copy,
             };
@@ -429,7 +506,7 @@ impl Trials {
     /// Hosts that restart forget their recent writes, and must send their whole state to one that is
     /// behind. Runs rarely have such a transfer, so it comes first, and half of the trials interrupt it.
     fn choose_kind(&self) -> Option<CrashKind> {
-        let trials = self.account.trials;
+        let trials = self.begun_trials;
         let is_catching_up = self.has_catch_up && trials <= self.max_trials / 2;
         let depth = match self.find_focus(1) {
             Some(_) => usize::from(!trials.is_multiple_of(TRIALS_PER_SECOND_CUT)),

@@ -6,6 +6,7 @@ mod life_cycle;
 mod prepared_disks;
 mod recoveries;
 mod service_rules;
+mod trial_threads;
 
 use std::collections::BTreeSet;
 

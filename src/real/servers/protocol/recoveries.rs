@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::life_cycle::{HiddenPhase, Phases};
 use super::prepared_disks::Prepared;
+use super::trial_threads::with_threads;
 use crate::base::{Seed, SimDuration, SimTime, TrialCut};
 use crate::check::Verdict;
 use crate::check::workloads::{FINAL_READ, FINAL_WATCH};
@@ -57,25 +58,35 @@ pub(super) fn run_with_cuts(
     }
 
     let transcript = deployment.transcript.take();
-    let mut recovery = Recovery {
+    let mut plan = RecoveryPlan {
         scenario: scenario.with_only_checks(measure_recovery(scenario, &deployment)),
         times_of_settings: Vec::from_iter(scenario.node_settings.iter().map(|own| own.since)),
         start_of_run: deployment.start_of_run.get(),
         images: Arc::clone(&deployment.images),
         transcript: &transcript,
+        judges_recovery: has_working_clients(&outcome),
+        seed,
+    };
+    plan.scenario.forgive_trial_cut();
+
+    let mut recovery = Recovery {
+        plan,
         donors: match outcome.violation() {
             Some(_) => Vec::new(),
             None => take_hosts(&deployment),
         },
-        judges_recovery: has_working_clients(&outcome),
-        seed,
         watcher,
     };
-    recovery.scenario.forgive_trial_cut();
-
     drop(deployment);
 
-    trials.run(recording, &transcript, &mut recovery).deliver();
+    let threads = trials.count_threads();
+    let run = |simulator: &mut dyn TrialSimulator| trials.run(recording, &transcript, simulator);
+    let account = match threads {
+        1 => run(&mut recovery),
+        _ => with_threads(threads, recovery, run),
+    };
+
+    account.deliver();
     outcome
 }
 
@@ -201,7 +212,8 @@ fn refuse_test_without_clients(scenario: &Scenario, outcome: &mut Outcome) {
 }
 
 /// What all trials of a run share.
-struct Recovery<'a> {
+#[derive(Clone)]
+pub(super) struct RecoveryPlan<'a> {
     scenario: Scenario,
     /// The key `since` of each table of `[[node_settings]]`.
     times_of_settings: Vec<SimTime>,
@@ -209,34 +221,40 @@ struct Recovery<'a> {
     start_of_run: SimDuration,
     images: Arc<[DiskImage]>,
     transcript: &'a Transcript,
-    /// The hosts of the last simulation.
-    donors: Vec<Option<Host>>,
     /// If false, the client can be the reason why no read succeeds.
     judges_recovery: bool,
     seed: Seed,
-    watcher: &'a mut dyn Watcher,
+}
+
+/// Simulates one trial after the other.
+pub(super) struct Recovery<'a> {
+    pub(super) plan: RecoveryPlan<'a>,
+    /// The hosts of the last simulation.
+    pub(super) donors: Vec<Option<Host>>,
+    pub(super) watcher: &'a mut dyn Watcher,
 }
 
 impl TrialSimulator for Recovery<'_> {
     fn simulate(&mut self, trial: &Trial) -> (TrialResult, u64, Option<Recording>) {
+        let plan = &mut self.plan;
         let restart = trial.copy.at + DOWNTIME;
-        for (own, since) in self
+        for (own, since) in plan
             .scenario
             .node_settings_mut()
             .iter_mut()
-            .zip(&self.times_of_settings)
+            .zip(&plan.times_of_settings)
         {
-            own.since = SimTime::ZERO + (*since + self.start_of_run).max(restart).since(restart);
+            own.since = SimTime::ZERO + (*since + plan.start_of_run).max(restart).since(restart);
         }
 
         let prepared = Prepared {
-            images: Arc::clone(&self.images),
+            images: Arc::clone(&plan.images),
             ..Prepared::default()
         };
-        let phases = Phases::new(&self.scenario, Phase::Run, prepared);
+        let phases = Phases::new(&plan.scenario, Phase::Run, prepared);
         let deployment = Rc::clone(&phases.deployment);
 
-        let seed = seed_recovery(self.seed, &trial.cuts);
+        let seed = seed_recovery(plan.seed, &trial.cuts);
         let recording = trial
             .sampling
             .map(|sampling| Recording::new(sampling, seed));
@@ -248,13 +266,13 @@ impl TrialSimulator for Recovery<'_> {
         );
         deployment
             .transcript
-            .replace(self.transcript.copy_first_lines(trial.lines));
+            .replace(plan.transcript.copy_first_lines(trial.lines));
 
         for (machine, donor) in deployment.machines.iter().zip(self.donors.drain(..)) {
             machine.borrow_mut().donor = donor;
         }
 
-        let outcome = phases.show(&self.scenario, seed, &mut HiddenPhase(self.watcher));
+        let outcome = phases.show(&plan.scenario, seed, &mut HiddenPhase(self.watcher));
 
         // After a turn that was cut short, the model of a disk can lack changes of the real files.
         if !outcome.has_stopped_program() && outcome.violation().is_none() {
@@ -262,7 +280,7 @@ impl TrialSimulator for Recovery<'_> {
         }
 
         let recording = deployment.cuts.take().recording;
-        (self.judge(&outcome), outcome.counters.events, recording)
+        (plan.judge(&outcome), outcome.counters.events, recording)
     }
 
     fn is_interrupted(&mut self) -> bool {
@@ -270,7 +288,7 @@ impl TrialSimulator for Recovery<'_> {
     }
 }
 
-impl Recovery<'_> {
+impl RecoveryPlan<'_> {
     fn judge(&self, outcome: &Outcome) -> TrialResult {
         let report = outcome.program.as_ref();
         let has_read = report.is_some_and(|report| !report.clients.finally_read.is_empty());
