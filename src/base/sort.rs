@@ -13,17 +13,20 @@ pub(crate) trait SortIndirectly<T> {
 impl<T> SortIndirectly<T> for [T] {
     fn sort_indirectly_by_key<K: Ord>(&mut self, key: impl Fn(&T) -> K) {
         let compare = |one: usize, other: usize| key(&self[one]).cmp(&key(&self[other]));
-        let sources = sort_positions(self.len(), &compare);
-
-        apply_permutation(sources, &mut |one, other| self.swap(one, other));
+        if let Some(sources) = sort_positions(self.len(), &compare) {
+            apply_permutation(sources, &mut |one, other| self.swap(one, other));
+        }
     }
 }
 
+/// Returns `None` if the items are in order.
 #[inline(never)]
-fn sort_positions(len: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
+fn sort_positions(len: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Option<Vec<usize>> {
+    (1..len).find(|next| compare(next - 1, *next).is_gt())?;
+
     let mut positions: Vec<usize> = (0..len).collect();
     positions.sort_by(|one, other| compare(*one, *other));
-    positions
+    Some(positions)
 }
 
 /// Moves the item at `sources[i]` to `i`, one cycle of the permutation after the other.

@@ -47,6 +47,7 @@ pub(crate) use context::{CommandId, SendTiming};
 pub(crate) use context::{HostStop, Machine};
 pub(crate) use decisions::RandomDrawId;
 pub(crate) use decisions::RandomDraws;
+pub(crate) use description::DescribedVariable;
 pub use description::StateDescription;
 pub use lineage::{FinalState, Lineage};
 #[doc(hidden)]

@@ -1,6 +1,6 @@
 //! The trace of a run has the same format for all protocols.
 
-use std::fmt;
+use std::fmt::{self, Write};
 
 use super::details::{MessageDetail, RunDetail};
 use super::erased::ErasedHappening;
@@ -310,7 +310,11 @@ pub(super) fn format_event(node: NodeId, value: &dyn fmt::Debug, role_starts: &[
         .iter()
         .rfind(|start| **start <= node)
         .map_or(0, |start| start.0);
-    name_nodes_of_role(first, || format!("{value:?}"))
+
+    // A text that grows piece by piece would move several times.
+    let mut text = String::with_capacity(256);
+    name_nodes_of_role(first, || write!(text, "{value:?}")).expect("`Debug` returned an error");
+    text
 }
 
 fn describe_disk_fault(trouble: DiskFaultEffect) -> String {

@@ -149,7 +149,7 @@ fn write_flows(
         let (Delivery::Handled { step }, Some(origin)) = (message.delivery, message.origin) else {
             continue;
         };
-        let name = &message.kind;
+        let name = &*message.kind;
 
         let start = json!({"ph": "s", "cat": STEP_CATEGORY, "name": name, "id": id});
         events.write(message.from, starts[origin.released_in], start)?;
@@ -182,7 +182,7 @@ fn write_lost_messages(recording: &Recording, events: &mut TraceEventWriter) -> 
             events.write(from, SimTime::ZERO, name)?;
         }
 
-        let mut args = json!({"to": recording.lane_names[to], "why": why, "text": message.text});
+        let mut args = json!({"to": recording.lane_names[to], "why": why, "text": *message.text});
         if let Some(role) = recording.name_lane_by_role(to) {
             args["to_role"] = role.into();
         }

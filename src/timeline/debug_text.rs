@@ -1,5 +1,8 @@
 //! Shortens the `Debug` output of messages and observations for display.
 
+use std::borrow::Cow;
+use std::ops::Range;
+
 use super::outline::fit_text;
 use crate::base::long_text::MAX_LINE_CHARACTERS;
 use crate::monitor::HashNames;
@@ -29,38 +32,48 @@ pub(super) fn shorten_to_first_word(text: &str) -> Option<&str> {
 
 /// Keeps only the first and last digits of hashes, which are enough to compare them and to find them
 /// in the trace.
-pub(super) fn shorten_debug_text(text: &str) -> String {
-    if text.len() <= MAX_LINE_CHARACTERS && !has_number(text, MIN_HASH_DIGITS) {
-        return text.to_owned();
-    }
-
-    let mut short = String::with_capacity(text.len().min(MAX_LINE_CHARACTERS));
+pub(super) fn shorten_debug_text(text: &str) -> Cow<'_, str> {
+    let mut short = String::new();
     let mut rest = text;
+
     while short.len() <= 4 * MAX_LINE_CHARACTERS
-        && let Some(start) = find_digit(rest)
+        && let Some(hash) = find_number(rest, MIN_HASH_DIGITS)
     {
-        let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
-        if digits >= MIN_HASH_DIGITS {
-            short += &rest[..start + KEPT_HASH_DIGITS];
-            short += "…";
-            short += &rest[start + digits - KEPT_LAST_DIGITS..start + digits];
-        } else {
-            short += &rest[..start + digits];
-        }
-        rest = &rest[start + digits..];
+        short.reserve(rest.len().min(MAX_LINE_CHARACTERS));
+        short += &rest[..hash.start + KEPT_HASH_DIGITS];
+        short += "…";
+        short += &rest[hash.end - KEPT_LAST_DIGITS..hash.end];
+        rest = &rest[hash.end..];
     }
 
-    fit_text(&(short + rest), MAX_LINE_CHARACTERS)
+    let short = append_rest(short, rest);
+    match short.len() <= MAX_LINE_CHARACTERS {
+        true => short,
+        false => fit_text(&short, MAX_LINE_CHARACTERS).into(),
+    }
 }
 
-fn has_number(text: &str, min_digits: usize) -> bool {
-    let mut numbers = text.as_bytes().split(|byte| !byte.is_ascii_digit());
-    numbers.any(|number| number.len() >= min_digits)
+/// Returns the first number with at least `min_digits`. Each event of a timeline needs this search, so
+/// it looks only at one byte in `min_digits`: such a number contains one of them.
+fn find_number(text: &str, min_digits: usize) -> Option<Range<usize>> {
+    let bytes = text.as_bytes();
+    let count_digits = |bytes: &mut dyn Iterator<Item = &u8>| {
+        bytes.take_while(|byte| byte.is_ascii_digit()).count()
+    };
+
+    let probes = (min_digits - 1..bytes.len()).step_by(min_digits);
+    let mut numbers = probes.filter(|at| bytes[*at].is_ascii_digit()).map(|at| {
+        let (before, after) = bytes.split_at(at);
+        at - count_digits(&mut before.iter().rev())..at + count_digits(&mut after.iter())
+    });
+    numbers.find(|number| number.len() >= min_digits)
 }
 
-/// A search of bytes, which is faster than one of characters. Each event of a timeline needs it.
-fn find_digit(text: &str) -> Option<usize> {
-    text.bytes().position(|byte| byte.is_ascii_digit())
+fn append_rest(start: String, rest: &str) -> Cow<'_, str> {
+    match start.is_empty() {
+        true => Cow::Borrowed(rest),
+        false => Cow::Owned(start + rest),
+    }
 }
 
 /// Returns true if `text` contains `word`, and not only as a part of a longer name or number.
@@ -72,21 +85,21 @@ pub(super) fn contains_word(text: &str, word: &str) -> bool {
 }
 
 /// Replaces each hash that has a name by this name.
-pub(super) fn replace_hashes(text: &str, names: &HashNames) -> String {
-    let mut replaced = String::with_capacity(text.len());
+pub(super) fn replace_hashes<'a>(text: &'a str, names: &HashNames) -> Cow<'a, str> {
+    let mut replaced = String::new();
     let mut rest = text;
-    while let Some(start) = find_digit(rest) {
-        let digits = rest[start..].bytes().take_while(u8::is_ascii_digit).count();
-        let number = &rest[start..start + digits];
-        let hash = number.parse().ok().filter(|_| digits >= MIN_NAMED_DIGITS);
-        let name = hash.and_then(|hash| names.find(hash));
 
-        replaced += &rest[..start];
+    while let Some(digits) = find_number(rest, MIN_NAMED_DIGITS) {
+        let number = &rest[digits.clone()];
+        let name = number.parse().ok().and_then(|hash| names.find(hash));
+
+        replaced.reserve(rest.len() + name.as_ref().map_or(0, String::len));
+        replaced += &rest[..digits.start];
         replaced += name.as_deref().unwrap_or(number);
-        rest = &rest[start + digits..];
+        rest = &rest[digits.end..];
     }
 
-    replaced + rest
+    append_rest(replaced, rest)
 }
 
 /// A hand-written `Debug` or a value in a history can contain line breaks and terminal commands.
@@ -113,6 +126,19 @@ mod tests {
         let words =
             ["Second(First(Vote { term: 7 }))", "First(5)", "17"].map(shorten_to_first_word);
         assert_eq!(words, [Some("Vote"), Some("First"), None]);
+    }
+
+    #[test]
+    fn probes_find_the_first_long_number_at_any_place() {
+        for digits in 0..1_u32 << 12 {
+            let choose = |place: u32| if digits >> place & 1 == 1 { '7' } else { ' ' };
+            let text = String::from_iter((0..12).map(choose));
+
+            let start = text.find("7777");
+            let length = |start: usize| text[start..].split(' ').next().unwrap().len();
+            let expected = start.map(|start| start..start + length(start));
+            assert_eq!(find_number(&text, 4), expected, "{text}");
+        }
     }
 
     #[test]

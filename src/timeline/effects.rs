@@ -56,6 +56,13 @@ impl EffectKind<'_> {
     }
 }
 
+impl Recording {
+    pub(super) fn list_observations_by_creation(&self) -> impl Iterator<Item = &Observation> {
+        let order = self.outputs.observations.iter();
+        order.map(|index| &self.observations[*index as usize])
+    }
+}
+
 impl Outputs {
     pub(super) fn new(recording: &Recording) -> Self {
         let mut messages: Vec<u32> = (0..recording.messages.len() as u32).collect();
@@ -167,7 +174,7 @@ impl Recording {
                 (Part::Entry(..), _) if change.is_compacted => {}
                 (Part::Entry(_, index), Some(_)) => stored.push(index),
                 (Part::Entry(_, index), None) => dropped.push(index),
-                (Part::Record(..), Some(record)) => records.push(record.as_str()),
+                (Part::Record(..), Some(record)) => records.push(&**record),
                 (Part::Record(..), None) => {}
                 _ => variables.push(change),
             }

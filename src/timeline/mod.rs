@@ -69,6 +69,7 @@ mod sickness;
 mod stalls;
 mod states;
 mod subjects;
+mod texts;
 mod topic;
 mod trails;
 mod unnamed_hashes;

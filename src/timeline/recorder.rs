@@ -4,13 +4,14 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::MAX_EVENTS;
-use super::debug_text::{replace_hashes, shorten_debug_text, shorten_to_first_word};
+use super::debug_text::{replace_hashes, shorten_to_first_word};
 use super::effects::Outputs;
 use super::fault_periods::FaultPeriodRecorder;
 use super::recording::{
     Cause, Delivery, Message, Observation, Origin, Recording, RolePeriod, Step,
 };
 use super::sampler::StateSampler;
+use super::texts::TextPool;
 use super::unnamed_hashes::name_hashes_by_requests;
 use crate::base::{Address, ClientId, Digest, NodeId, Seed, SimDuration, SimTime};
 use crate::engine::{LossCause, ResumedCause};
@@ -57,6 +58,7 @@ pub(super) struct RunRecorder<'a> {
     faults: FaultPeriodRecorder,
     samples: StateSampler,
     hash_names: HashNames,
+    texts: TextPool,
     nodes: Vec<NodeRecord>,
     /// Has the index of each message in the recording.
     in_transit: MessagesInTransit<usize>,
@@ -121,6 +123,7 @@ impl<'a> RunRecorder<'a> {
             faults: FaultPeriodRecorder::default(),
             samples: StateSampler::default(),
             hash_names: HashNames::collect(states),
+            texts: TextPool::default(),
             nodes: Vec::new(),
             in_transit: MessagesInTransit::new(),
             dropped: None,
@@ -191,8 +194,8 @@ impl<'a> RunRecorder<'a> {
         recording.unequal_states =
             states.map(|hashes| hashes.map(|hash| hash_names.list_parts_of_state(hash)));
         recording.faults = faults.finish();
-        recording.states = samples.finish(&recording, &hash_names);
         recording.outputs = Outputs::new(&recording);
+        recording.states = samples.finish(&recording, &hash_names);
         Ok(recording)
     }
 
@@ -248,7 +251,7 @@ impl<'a> RunRecorder<'a> {
         lane
     }
 
-    fn add_step(&mut self, lane: usize, kind: &'static str, text: String, cause: Cause) -> usize {
+    fn add_step(&mut self, lane: usize, kind: &'static str, text: &str, cause: Cause) -> usize {
         let Recording {
             steps, last_event, ..
         } = &mut self.recording;
@@ -259,7 +262,7 @@ impl<'a> RunRecorder<'a> {
             time: self.now,
             lane,
             kind,
-            text,
+            text: self.texts.shorten(text),
             cause,
             is_restart,
         });
@@ -286,8 +289,7 @@ impl<'a> RunRecorder<'a> {
             .filter(|&step| self.recording.steps[step].lane == lane);
 
         // The engine does not report the start of a client.
-        let released_in =
-            current.unwrap_or_else(|| self.add_step(lane, "start", String::new(), Cause::None));
+        let released_in = current.unwrap_or_else(|| self.add_step(lane, "start", "", Cause::None));
         let is_sync = self.recording.steps[released_in].kind == "durable";
         let held = match self.nodes.get_mut(lane) {
             Some(node) if is_sync => node.held_outputs.pop_front(),
@@ -311,11 +313,9 @@ impl<'a> RunRecorder<'a> {
     ) -> usize {
         let from = self.find_lane(message.link.from);
         let to = self.find_lane(message.link.to);
-        let text = shorten_debug_text(&(message.text)());
-        let kind = match shorten_to_first_word(&text) {
-            Some(name) if message.kind == "message" => name.to_owned(),
-            _ => message.kind.to_owned(),
-        };
+        let text = self.texts.shorten(&(message.text)());
+        let name = (message.kind == "message").then(|| shorten_to_first_word(&text));
+        let kind = self.texts.share(name.flatten().unwrap_or(message.kind));
 
         let request = message.request;
         let sent = self.now;
@@ -362,7 +362,7 @@ impl<'a> RunRecorder<'a> {
         let step = self.add_step(
             self.recording.messages[index].to,
             kind,
-            String::new(),
+            "",
             Cause::Message(index),
         );
         let message = &mut self.recording.messages[index];
@@ -446,7 +446,7 @@ impl<'a> RunRecorder<'a> {
 
         observations.push(Observation {
             origin,
-            text: shorten_debug_text(&replace_hashes(text, &self.hash_names)),
+            text: self.texts.shorten(&replace_hashes(text, &self.hash_names)),
             kind,
             key,
             subjects,
@@ -651,7 +651,7 @@ impl Watcher for RunRecorder<'_> {
             RunDetail::Lost { message, cause } => self.on_lost(message, cause),
             RunDetail::Handled { place, kind, text } => {
                 let lane = self.find_lane(place);
-                self.add_step(lane, kind, shorten_debug_text(&text()), Cause::None);
+                self.add_step(lane, kind, &text(), Cause::None);
             }
             RunDetail::Resumed(resumed) => self.on_resumed(resumed),
             RunDetail::Synced { writes } => self.on_synced(writes),

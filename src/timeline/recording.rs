@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use super::effects::Outputs;
 use super::states::{Group, States};
+use super::texts::Text;
 use crate::base::{Address, LinkId, NodeId, SimTime};
 use crate::check::SelectedModel;
 use crate::history::Value;
@@ -65,7 +66,7 @@ pub(super) struct Step {
     /// One of [`TraceLine::KINDS`](crate::run::TraceLine::KINDS).
     pub(super) kind: &'static str,
     /// The text is empty if the cause is a message.
-    pub(super) text: String,
+    pub(super) text: Text,
     pub(super) cause: Cause,
     /// True if a node starts after a crash.
     pub(super) is_restart: bool,
@@ -84,9 +85,9 @@ pub(super) struct Message {
     pub(super) from: usize,
     pub(super) to: usize,
     /// The label of the message. Use `variant` to compare messages.
-    pub(super) kind: String,
+    pub(super) kind: Text,
     pub(super) variant: u64,
-    pub(super) text: String,
+    pub(super) text: Text,
     pub(super) request: Option<RequestId>,
     pub(super) connection: u32,
     /// `None` if the message was sent before the recording began.
@@ -125,7 +126,7 @@ pub(super) enum Delivery {
 
 pub(super) struct Observation {
     pub(super) origin: Origin,
-    pub(super) text: String,
+    pub(super) text: Text,
     pub(super) kind: u64,
     pub(super) key: Option<Value>,
     pub(super) subjects: Vec<Subject>,

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::debug_text::shorten_debug_text;
 use super::recording::Recording;
 use super::states::{Part, Sample, States};
+use super::texts::TextPool;
 use crate::base::{JournalId, NodeId, name_nodes_of_role};
 use crate::history::Value;
 use crate::monitor::{HashNames, Subject};
-use crate::process::{OpenWork, StateDescription};
+use crate::process::{DescribedVariable, OpenWork, StateDescription};
 use crate::run::{ProcessDetail, RecordDetail, RunDetail};
 
 /// `Process::replica_values` lists all keys up to a number, and runs after each step.
@@ -20,6 +20,7 @@ pub(super) struct StateSampler {
     keys: u32,
     rewrites: Vec<(usize, JournalId)>,
     samples: Vec<Sample>,
+    texts: TextPool,
 }
 
 #[derive(Default)]
@@ -28,7 +29,7 @@ struct SampledNode {
     first_of_role: u32,
     status: Option<String>,
     leads: Option<u64>,
-    variables: BTreeMap<Part, String>,
+    variables: Vec<DescribedVariable>,
     values: Vec<Value>,
     description: StateDescription,
     /// Maps the kind and the id of each piece of open work to the step that began it.
@@ -112,18 +113,16 @@ impl StateSampler {
         self.samples.push(Sample {
             step,
             part,
-            value: value.map(shorten_debug_text),
+            value: value.map(|text| self.texts.shorten(text)),
             is_compacted: false,
         });
     }
 
     fn sample_status(&mut self, node: NodeId, step: usize, process: &dyn ProcessDetail) {
         let status = process.describe_status();
-        let known = &mut self.nodes[node.index()].status;
-
-        if *known != status {
-            known.clone_from(&status);
+        if self.nodes[node.index()].status != status {
             self.add(step, Part::Status, status.as_deref());
+            self.nodes[node.index()].status = status;
         }
     }
 
@@ -163,6 +162,10 @@ impl StateSampler {
         process.add_open_work(&mut work);
 
         let known = &mut self.nodes[node.index()].open_work;
+        if known.keys().eq(&work.0) {
+            return;
+        }
+
         let old = std::mem::take(known);
         for piece in work.0 {
             let begun = old.get(&piece).copied().unwrap_or(step);
@@ -174,36 +177,38 @@ impl StateSampler {
         let sampled = &mut self.nodes[node.index()];
         process.add_state(&mut sampled.description);
 
-        let mut variables = BTreeMap::new();
-        for variable in sampled.description.variables.drain(..) {
-            let part = if variable.is_durable {
-                Part::Durable(None, variable.name)
-            } else {
-                Part::Volatile(None, variable.name)
-            };
-            variables.insert(part, variable.text);
-        }
-
         for (index, text) in sampled.description.changed_entries.drain(..) {
             self.samples.push(Sample {
                 step,
                 part: Part::Entry(None, index),
-                value: text.as_deref().map(shorten_debug_text),
+                value: text.map(|text| self.texts.shorten(&text)),
                 is_compacted: index < sampled.description.first_index,
             });
         }
 
+        let new = std::mem::take(&mut sampled.description.variables);
         let mut old = std::mem::take(&mut sampled.variables);
-        for (part, text) in &variables {
-            if old.remove(part).as_ref() != Some(text) {
-                self.add(step, *part, Some(text));
+
+        // The later of two samples of a part counts. Nearly always, both lists have the same names.
+        let has_same_parts = old.iter().map(find_part).eq(new.iter().map(find_part));
+        if !has_same_parts {
+            for variable in old.drain(..) {
+                self.add(step, find_part(&variable), None);
             }
         }
-        for part in old.into_keys() {
-            self.add(step, part, None);
+
+        for (place, variable) in new.iter().enumerate() {
+            let is_replaced =
+                || (new[place + 1..].iter().map(find_part)).any(|part| part == find_part(variable));
+            if old.get(place).is_none_or(|old| old.text != variable.text) && !is_replaced() {
+                self.add(step, find_part(variable), Some(&variable.text));
+            }
         }
 
-        self.nodes[node.index()].variables = variables;
+        // The next description reuses the memory.
+        old.clear();
+        let sampled = &mut self.nodes[node.index()];
+        (sampled.variables, sampled.description.variables) = (new, old);
     }
 
     fn on_boot(
@@ -250,5 +255,12 @@ impl StateSampler {
                 self.add(step, Part::Record(journal, first + place), text.as_deref());
             }
         }
+    }
+}
+
+fn find_part(variable: &DescribedVariable) -> Part {
+    match variable.is_durable {
+        true => Part::Durable(None, variable.name),
+        false => Part::Volatile(None, variable.name),
     }
 }

@@ -375,7 +375,7 @@ impl Explanation<'_> {
             .enumerate()
             .filter(|(_, message)| {
                 (message.from, message.to) == (host, peer)
-                    && message.kind == DATA
+                    && &*message.kind == DATA
                     && message.sent >= since
             });
 
@@ -505,5 +505,5 @@ fn take_alarms<'a>(
 }
 
 fn is_delivered_data(message: &Message) -> bool {
-    message.kind == DATA && matches!(message.delivery, Delivery::Handled { .. })
+    &*message.kind == DATA && matches!(message.delivery, Delivery::Handled { .. })
 }

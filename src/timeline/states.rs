@@ -7,14 +7,16 @@
 //! * the engine gives the records that the node writes, and those that it reads at a start.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
 use super::debug_text::shorten_debug_text;
 use super::recording::Recording;
+use super::texts::{Text, TextPool};
 use crate::base::{JournalId, SortIndirectly};
 pub(super) use crate::monitor::{Group, Part};
-use crate::monitor::{HashNames, StateEffect, Subject, ValueVersion};
+use crate::monitor::{HashNames, StateEffect, StateEvent, Subject, ValueVersion};
 
 pub(super) const LAST_APPLIED: &str = "last applied";
 const LAST_COMMITTED: &str = "last committed as leader";
@@ -25,7 +27,7 @@ pub(super) struct Change {
     pub(super) lane: usize,
     pub(super) part: Part,
     /// The text for people, which can end with the version. `None` if the step has removed the part.
-    pub(super) value: Option<String>,
+    pub(super) value: Option<Text>,
     /// The length of `value` without the version. A second string would double the memory.
     content_length: usize,
     /// The reported hash of the command of an entry, or of the value of a register.
@@ -49,7 +51,7 @@ impl Change {
 pub(super) struct Sample {
     pub(super) step: usize,
     pub(super) part: Part,
-    pub(super) value: Option<String>,
+    pub(super) value: Option<Text>,
     pub(super) is_compacted: bool,
 }
 
@@ -70,16 +72,10 @@ impl States {
         mut samples: Vec<Sample>,
         names: &HashNames,
     ) -> Vec<Change> {
-        let mut events = Vec::new();
-        for observation in &recording.observations {
-            if let Some(event) = observation.event {
-                events.push((observation.origin.created_in, observation.group, event));
-            }
-        }
-        events.sort_indirectly_by_key(|(step, ..)| *step);
         samples.sort_indirectly_by_key(|sample| sample.step);
 
-        let mut events = events.into_iter().peekable();
+        let mut observations = recording.list_observations_by_creation().peekable();
+        let mut texts = TextPool::default();
         let mut samples = samples.into_iter().peekable();
         let mut nodes = Vec::new();
         nodes.resize_with(recording.nodes, NodeState::default);
@@ -90,9 +86,9 @@ impl States {
                 continue;
             };
 
-            while let Some((_, group, event)) = events.next_if(|(step, ..)| *step <= index) {
-                for effect in event.list_effects() {
-                    node.apply(group, effect, names);
+            while let Some(one) = observations.next_if(|one| one.origin.created_in <= index) {
+                for effect in one.event.into_iter().flat_map(StateEvent::list_effects) {
+                    node.apply(one.group, effect, names, &mut texts);
                 }
             }
 
@@ -149,7 +145,7 @@ impl States {
             }
 
             match &change.value {
-                Some(value) => parts.insert(change.part, value.as_str()),
+                Some(value) => parts.insert(change.part, &**value),
                 None => parts.remove(&change.part),
             };
         }
@@ -227,26 +223,28 @@ struct NodeState {
 /// The fields are those of a [`Change`]. The default removes the part.
 #[derive(Default)]
 struct Update {
-    value: Option<String>,
+    value: Option<Text>,
     content_length: usize,
     hash: Option<u64>,
     version: u64,
 }
 
 impl Update {
-    fn new(value: Option<String>, version: u64) -> Self {
+    fn new(value: Option<Text>, version: u64) -> Self {
         Update {
-            content_length: value.as_ref().map_or(0, String::len),
+            content_length: value.as_ref().map_or(0, |text| text.len()),
             value,
             hash: None,
             version,
         }
     }
 
-    fn of_hash(hash: u64, version: &ValueVersion, names: &HashNames) -> Self {
+    fn of_hash(hash: u64, version: &ValueVersion, names: &HashNames, texts: &mut TextPool) -> Self {
         let content = describe_hash(hash, names);
+        let value = [&content, " (", version.kind, " ", &version.text, ")"].concat();
+
         Update {
-            value: Some(format!("{content} ({} {})", version.kind, version.text)),
+            value: Some(texts.share(&value)),
             content_length: content.len(),
             hash: Some(hash),
             version: version.number,
@@ -255,7 +253,13 @@ impl Update {
 }
 
 impl NodeState {
-    fn apply(&mut self, group: Group, effect: StateEffect, names: &HashNames) {
+    fn apply(
+        &mut self,
+        group: Group,
+        effect: StateEffect,
+        names: &HashNames,
+        texts: &mut TextPool,
+    ) {
         let promise = |slot| Part::of_promise(group, slot);
 
         match effect {
@@ -272,11 +276,11 @@ impl NodeState {
                 hash,
                 version,
             } => {
-                let update = Update::of_hash(hash, &version, names);
+                let update = Update::of_hash(hash, &version, names, texts);
                 self.updates.insert(Part::Entry(group, index), update);
             }
             StateEffect::SetRegister { key, hash, version } => {
-                let update = Update::of_hash(hash, &version, names);
+                let update = Update::of_hash(hash, &version, names, texts);
                 self.updates.insert(Part::Register(key), update);
             }
             StateEffect::SetTerm(term) => {
@@ -323,7 +327,7 @@ impl NodeState {
 
     fn set_with_version(&mut self, part: Part, value: impl Display, version: u64) {
         self.updates
-            .insert(part, Update::new(Some(value.to_string()), version));
+            .insert(part, Update::new(Some(value.to_string().into()), version));
     }
 
     fn remove_entries(&mut self, group: Group, indices: RangeInclusive<u64>) {
@@ -331,19 +335,8 @@ impl NodeState {
     }
 
     fn remove(&mut self, parts: RangeInclusive<Part>) {
-        let updated = self.updates.range(parts.clone()).map(|(part, _)| *part);
-        for part in updated.collect::<Vec<_>>() {
-            self.updates.remove(&part);
-        }
-
-        let existing = self
-            .parts
-            .range(parts)
-            .map(|(part, change)| (*part, *change));
-        for (part, change) in existing.collect::<Vec<_>>() {
-            self.parts.remove(&part);
-            self.removed.insert(part, change);
-        }
+        (self.updates.extract_if(parts.clone(), |_, _| true)).for_each(drop);
+        (self.removed).extend(self.parts.extract_if(parts, |_, _| true));
     }
 
     /// A restart removes the whole log and reports it again, which is no change.
@@ -353,17 +346,21 @@ impl NodeState {
             self.updates.entry(part).or_default();
         }
 
-        for (part, update) in std::mem::take(&mut self.updates) {
+        while let Some((part, update)) = self.updates.pop_first() {
             let value = update.value;
-            let previous = self.parts.get(&part).copied();
+            let entry = self.parts.entry(part);
+            let previous = match &entry {
+                Entry::Occupied(known) => Some(*known.get()),
+                Entry::Vacant(_) => None,
+            };
             if previous.and_then(|previous| changes[previous].value.as_ref()) == value.as_ref() {
                 continue;
             }
 
             match value {
-                Some(_) => self.parts.insert(part, changes.len()),
-                None => self.parts.remove(&part),
-            };
+                Some(_) => _ = entry.insert_entry(changes.len()),
+                None => _ = self.parts.remove(&part),
+            }
 
             let is_compacted = match (part, &value) {
                 (Part::Entry(group, index), None) => self.snapshots.get(&group) >= Some(&index),
@@ -387,5 +384,5 @@ impl NodeState {
 fn describe_hash(hash: u64, names: &HashNames) -> String {
     names
         .find(hash)
-        .unwrap_or_else(|| shorten_debug_text(&hash.to_string()))
+        .unwrap_or_else(|| shorten_debug_text(&hash.to_string()).into_owned())
 }

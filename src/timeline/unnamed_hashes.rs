@@ -22,7 +22,7 @@ pub(super) fn name_hashes_by_requests(recording: &mut Recording, names: &HashNam
         };
 
         // A number that is too short for a hash describes its command itself.
-        let digits = shorten_debug_text(&hash.to_string());
+        let digits = shorten_debug_text(&hash.to_string()).into_owned();
         let is_hash = digits != hash.to_string();
 
         if is_hash && request.from >= recording.nodes && names.find(*hash).is_none() {
@@ -36,7 +36,7 @@ pub(super) fn name_hashes_by_requests(recording: &mut Recording, names: &HashNam
             && let Some(digits) = renamed.get(&hash)
             && let Some(name) = names.find(hash)
         {
-            observation.text = observation.text.replacen(digits, &name, 1);
+            observation.text = observation.text.replacen(digits, &name, 1).into();
         }
     }
 }

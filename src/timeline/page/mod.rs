@@ -63,13 +63,18 @@ pub(super) fn render_page(
     let mut page =
         format!("{start}<script type=\"application/json\" id=\"summary\">{summary}</script>\n");
 
-    add_block(&mut page, "columns", &format_columns(recording, operations));
+    let starts = list_first_observations(recording);
+    add_block(
+        &mut page,
+        "columns",
+        &format_columns(recording, &starts, operations),
+    );
     add_texts(&mut page, "message", recording.messages.len(), &|index| {
-        Cow::from(&recording.messages[index].text)
+        Cow::from(&*recording.messages[index].text)
     });
     add_texts(&mut page, "step", recording.steps.len(), &|index| {
-        let mut text = Cow::from(&recording.steps[index].text);
-        for observation in recording.list_observations(index) {
+        let mut text = Cow::from(&*recording.steps[index].text);
+        for observation in &recording.observations[starts[index]..starts[index + 1]] {
             text.to_mut().extend(["\n", &observation.text]);
         }
         text
@@ -89,6 +94,19 @@ pub(super) fn render_page(
 
     let scripts = SCRIPTS.join("\n");
     page + &format!("<script>\n\"use strict\";\n{scripts}</script>{end}")
+}
+
+/// Returns the index of the first observation of each step, and then the number of all.
+fn list_first_observations(recording: &Recording) -> Vec<usize> {
+    let mut observations = recording.observations.iter().peekable();
+    let mut count = 0;
+
+    Vec::from_iter((0..=recording.steps.len()).map(|step| {
+        while (observations.next_if(|one| one.origin.released_in < step)).is_some() {
+            count += 1;
+        }
+        count
+    }))
 }
 
 fn add_block(page: &mut String, id: &str, json: &str) {
@@ -219,9 +237,9 @@ impl<'a> ColumnWriter<'a> {
 }
 
 /// `data.js` describes the columns.
-fn format_columns(recording: &Recording, operations: &Operations) -> String {
+fn format_columns(recording: &Recording, starts: &[usize], operations: &Operations) -> String {
     let mut columns = ColumnWriter::default();
-    add_step_columns(&mut columns, recording);
+    add_step_columns(&mut columns, recording, starts);
     add_message_columns(&mut columns, recording);
     add_operation_columns(&mut columns, operations);
 
@@ -243,14 +261,19 @@ fn number(index: usize) -> Option<u64> {
     Some(index as u64)
 }
 
-fn add_step_columns<'a>(columns: &mut ColumnWriter<'a>, recording: &'a Recording) {
+/// `starts` is the result of [`list_first_observations`].
+fn add_step_columns<'a>(
+    columns: &mut ColumnWriter<'a>,
+    recording: &'a Recording,
+    starts: &[usize],
+) {
     let steps = &recording.steps;
     columns.add_sorted("stepTime", steps, |step| step.time.as_ns());
     columns.add_sorted("stepEvent", steps, |step| step.event);
     columns.add("stepLane", steps, |_, step| number(step.lane));
     columns.add_names("stepKind", steps, |step| Some(step.kind));
     columns.add("stepObservations", steps, |index, _| {
-        number(recording.list_observations(index).len())
+        number(starts[index + 1] - starts[index])
     });
     columns.add("stepsSinceWrite", steps, |index, step| match step.cause {
         Cause::Write(write) => number(index - write),
