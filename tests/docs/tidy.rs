@@ -642,3 +642,28 @@ fn public_types_have_different_names() {
         }
     }
 }
+
+/// These packages are built only by `.ci/extended`, and with `--locked`.
+#[test]
+fn lock_files_of_other_packages_have_each_library() {
+    let manifest = fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let (_, tables) = manifest.split_once("\n[dependencies]\n").unwrap();
+    let lines = tables.lines().take_while(|line| !line.starts_with('['));
+    let required = lines.filter(|line| !line.starts_with('#') && !line.contains("optional = true"));
+    let libraries = Vec::from_iter(required.filter_map(|line| Some(line.split_once(" = ")?.0)));
+    assert!(libraries.contains(&"serde"));
+
+    for package in [
+        "benches/explorers",
+        "benches/peers",
+        "examples/my-protocol",
+        "examples/omnipaxos",
+        "examples/raft-rs",
+    ] {
+        let lock = fs::read_to_string(root().join(package).join("Cargo.lock")).unwrap();
+        for library in &libraries {
+            let is_locked = lock.contains(&format!("name = \"{library}\"\n"));
+            assert!(is_locked, "{package}/Cargo.lock lacks {library}");
+        }
+    }
+}
