@@ -727,6 +727,11 @@ impl MaelstromClient {
                 self.continue_final_watches(kind == Kind::Ok, has_progress, ctx);
             }
             Operation::Receive(_) if is_final => self.invoke_final_read(ctx),
+            Operation::FinalRead | Operation::FinalScan | Operation::Drain
+                if has_left_host && !has_progress =>
+            {
+                self.await_own_read(ctx);
+            }
             Operation::FinalRead | Operation::FinalScan | Operation::Drain => {
                 self.repeat_final_read(kind == Kind::Ok, has_progress, ctx);
             }

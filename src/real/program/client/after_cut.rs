@@ -129,9 +129,12 @@ impl ClientPool {
         self.finished_clients = self.count_idle_clients();
         self.agreement = Agreement::default();
 
+        // A client can need long to connect.
+        let readers = (0..self.count_readers()).map(ClientId);
+
         let servers = self.access_servers();
         servers.deadline = now + timeout;
-        servers.waiting.clear();
+        servers.waiting = readers.collect();
         servers.probing.clear();
         servers.writes = WriteEvidence::Outdated;
         servers.own_writes.clear();

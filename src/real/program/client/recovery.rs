@@ -68,7 +68,7 @@ pub(super) enum WriteEvidence {
     At(u64),
     /// A write has failed since, or the power was cut.
     Outdated,
-    /// A write has succeeded after the faults.
+    /// A write has succeeded after the faults, or as the last one of the workload.
     Final,
 }
 
@@ -198,9 +198,10 @@ impl ClientPool {
         }
 
         servers.writes = match (has_succeeded, servers.writes) {
+            (_, WriteEvidence::Final) => WriteEvidence::Final,
             (true, _) if is_of_workload => WriteEvidence::At(servers.starts),
             (true, _) => WriteEvidence::Final,
-            (false, WriteEvidence::At(_)) => WriteEvidence::Outdated,
+            (false, WriteEvidence::At(_)) if is_of_workload => WriteEvidence::Outdated,
             (false, old) => old,
         };
         self.account.lacks_write &= servers.writes != WriteEvidence::Final;
@@ -348,7 +349,18 @@ impl MaelstromClient {
             return self.invoke(write, ctx);
         }
 
-        shared.borrow_mut().finished_clients += 1;
+        let mut pool = shared.borrow_mut();
+        pool.finished_clients += 1;
+
+        // This host is not asked again, so a later failure of another one cannot stand for all.
+        let is_reader = pool.is_reader(ctx.id());
+        if let Some(servers) = pool.servers.as_mut().filter(|_| is_reader)
+            && servers.writes == WriteEvidence::At(servers.starts)
+        {
+            servers.writes = WriteEvidence::Final;
+        }
+
+        drop(pool);
         self.change_old_key(ctx);
     }
 
@@ -367,6 +379,22 @@ impl MaelstromClient {
     pub(super) fn await_own_write(&mut self, ctx: &mut Context) {
         self.pool.borrow_mut().leave_time_to_converge(ctx.now());
         ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
+    }
+
+    /// Another host has answered the final read.
+    pub(super) fn await_own_read(&mut self, ctx: &mut Context) {
+        let (now, own) = (ctx.now(), ctx.id());
+        let mut pool = self.pool.borrow_mut();
+
+        if now < pool.access_servers().deadline || pool.has_time_for_final_read(now, own) {
+            self.phase = Phase::Recovery;
+            return ctx.set_timer(NEXT_OPERATION, FINAL_READ_PAUSE);
+        }
+
+        let node = pool.find_node_of(own);
+        pool.account.unread_host.get_or_insert(node);
+        drop(pool);
+        self.end_final_reads(ctx);
     }
 
     pub(super) fn end_probe(&mut self, has_succeeded: bool, ctx: &mut Context) {

@@ -124,7 +124,8 @@ fn server_may_refuse_the_second_pass_of_a_watch() {
 }
 
 /// n1 passes its requests to n0. After its restart, it answers nothing (`breaks`), only reads
-/// (`freezes`), or does not listen (`hides`). A `standby` never serves, and a `replica` never writes.
+/// (`freezes`), or does not listen (`hides`). Its client cannot connect if it `rejects`, and stays
+/// with it if it `refuses` writes. A `standby` never serves, and a `replica` never writes.
 fn judge_proxies(faults: &str, servers: &str) {
     let Some(folder) = create_folder() else {
         return;
@@ -139,11 +140,13 @@ fn judge_proxies(faults: &str, servers: &str) {
         ("standby", "g-set", None),
         ("replica", "g-set", None),
         ("breaks", "g-set", unread),
+        ("rejects", "g-set", unread),
         ("freezes", "g-set", unwritten),
         ("hides", "g-set", Some("n1 has not listened again")),
         ("proxy", "lin-kv", None),
         ("breaks", "lin-kv", unread),
         ("freezes", "lin-kv", unwritten),
+        ("refuses", "lin-kv", unwritten),
     ] {
         let scenario = format!(
             "protocol = 'servers'\nnodes = 2\nduration = '2s'\nclients = {{ count = 4, think = '100ms' }}\n\

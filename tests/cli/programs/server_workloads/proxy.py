@@ -11,7 +11,10 @@ import sys
 def ask(host, request):
     with socket.create_connection((host, 7000), timeout=0.5) as peer:
         peer.sendall(json.dumps(request).encode() + b"\n")
-        return json.loads(peer.makefile().readline())
+        answer = json.loads(peer.makefile().readline())
+    if answer == "refused":
+        raise Refused("read only")
+    return answer
 
 
 def execute(data, kind, key=None, *values):
@@ -27,8 +30,8 @@ def execute(data, kind, key=None, *values):
 
 def run_server(role):
     has_restarted = os.path.exists("started")
-    is_broken = role == "standby" or (role == "breaks" and has_restarted)
-    only_reads = role == "replica" or (role == "freezes" and has_restarted)
+    is_broken = role == "standby" or (role in ("breaks", "rejects") and has_restarted)
+    only_reads = role == "replica" or (role in ("freezes", "refuses") and has_restarted)
     os.makedirs("started", exist_ok=True)
     os.sync()
 
@@ -43,12 +46,17 @@ def run_server(role):
     while True:
         with listener.accept()[0] as peer:
             line = peer.makefile().readline()
+            if line == "{}\n":
+                is_ready = not (role == "rejects" and has_restarted)
+                peer.sendall(json.dumps(is_ready).encode() + b"\n")
+                continue
             if not line or is_broken:
                 continue
 
             request = json.loads(line)
             is_write = request[0] in ("write", "cas")
             if is_write and only_reads:
+                peer.sendall(b'"refused"\n' if role == "refuses" else b"")
                 continue
             if is_write and role == "store":
                 os.mkdir("started/" + json.dumps([len(os.listdir("started")), request]))
@@ -62,7 +70,8 @@ class Client:
     def __init__(self, host):
         self.host = host
         for one in (host, "n0"):
-            socket.create_connection((one, 7000), timeout=0.5).close()
+            if not ask(one, {}):
+                raise ConnectionError("not ready")
 
     def add(self, element):
         ask(self.host, ["write", element, 1])
@@ -80,6 +89,6 @@ class Client:
 if sys.argv[1:]:
     run_server(sys.argv[1])
 else:
-    from atropos_client import serve
+    from atropos_client import Refused, serve
 
     serve(Client)
