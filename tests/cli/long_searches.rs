@@ -12,7 +12,7 @@ use std::process::{Command, Stdio};
 use atropos::internals::sweep::Guide;
 use serde_json::Value;
 
-use crate::folder::{Ended, Folder, create_command};
+use crate::folder::{Ended, Folder, ONE_PROCESSOR, create_command};
 use crate::support::signals::{Signal, send_signal};
 
 const FAILED_START: &str = "program/setup";
@@ -708,7 +708,8 @@ fn press_ctrl_c(folder: &Folder) -> String {
     let pipe = folder.0.join("running");
     Ended::new(create_command("mkfifo").arg(&pipe).output().unwrap()).with(0);
 
-    let mut command = folder.command("run test.toml");
+    // With several processors, a later state of a crash test can begin before an earlier one ends.
+    let mut command = folder.command_after(ONE_PROCESSOR, "run test.toml");
     let run = command.stderr(Stdio::piped()).spawn().unwrap();
     fs::read(pipe).unwrap();
     send_signal(&run, Signal::INT);

@@ -8,6 +8,9 @@ use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::{env, fs};
 
+/// For [`Folder::command_after`], on Linux: keeps the command to the first permitted processor.
+pub const ONE_PROCESSOR: &str = "taskset -cp $(grep Cpus_allowed_list /proc/self/status | grep -o '[0-9]*' | head -n 1) $$ >/dev/null";
+
 pub const ATROPOS: &str = env!("CARGO_BIN_EXE_atropos");
 
 /// Returns a command that inherits no input, no signal settings and no description of a terminal.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::parse_results;
-use crate::folder::{Ended, Folder};
+use crate::folder::{Ended, Folder, ONE_PROCESSOR};
 
 const PREPARE: &str = "echo old >file";
 /// The file has the new text once the workload has said so, and never a third one.
@@ -74,7 +74,7 @@ fn result_is_the_same_on_one_processor() {
     let failing = format!("[ -e d ] || [ ! -e b ] || {{ [ -s b ] || {{ {slow}; }}; exit 1; }}");
 
     for (check, code) in [("true", 0), (&*failing, 1)] {
-        let [one, all] = ["taskset -cp 0 $$ >/dev/null", "true"].map(|setup| {
+        let [one, all] = [ONE_PROCESSOR, "true"].map(|setup| {
             let folder = Folder::new("crash-test");
             let mut command = folder.command_after(setup, "crash-test --json");
             command.args(["--run", run, "--check", check]);
