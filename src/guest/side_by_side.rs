@@ -39,9 +39,10 @@ pub(crate) fn run_side_by_side<Job: Send, Reply: Send, T>(
 ) -> T {
     let is_cancelled = &AtomicBool::new(false);
     let (jobs, queue) = channel();
+    let queue = Arc::new(Mutex::new(queue));
 
     thread::scope(|scope| {
-        for queue in vec![Arc::new(Mutex::new(queue)); count] {
+        for queue in vec![queue; count] {
             let worker = Worker {
                 queue,
                 is_cancelled,
