@@ -8,7 +8,7 @@ import { createPage, folder, launchBrowser, openPage, waitForFrame } from "./pag
 
 const browser = await launchBrowser();
 after(() => browser.close());
-const staleRead = createPage("run", "bugs/raft/reads-unconfirmed");
+const staleRead = createPage("run", "bugs/raft/reads-unconfirmed", "--timeline");
 
 function testPage(name, file, hash, use) {
   test(name, async () => {
